@@ -1,17 +1,32 @@
 package client
 
-import "time"
+import (
+	"time"
+
+	"holdfast/internal/outage"
+)
 
 // noActiveError lists the nodes that were tried. It matches ErrNoActive, and also ErrUnauthorized
 // if every node refused the client.
 type noActiveError struct {
 	tried   string
 	refusal error // may be nil
+
+	// What tried includes.
+	hasNodeReason, hasDeadRedirect bool
 }
 
 func (e *noActiveError) Error() string { return ErrNoActive.Error() + ": " + e.tried }
 
-func (e *noActiveError) Is(target error) bool { return target == ErrNoActive }
+func (e *noActiveError) Is(target error) bool {
+	switch target {
+	case outage.ErrNodeReason:
+		return e.hasNodeReason
+	case outage.ErrDeadRedirect:
+		return e.hasDeadRedirect
+	}
+	return target == ErrNoActive
+}
 
 func (e *noActiveError) Unwrap() error { return e.refusal }
 
@@ -82,7 +97,7 @@ func (c *Client) checkGiveUpLocked(t *retry, now instant, connected bool) error 
 	case !connected && c.failoverTimeLeftLocked(t, now) > 0:
 		return nil
 	}
-	return &noActiveError{tried: c.describeEndpointsLocked(), refusal: refusal}
+	return c.describeOutageLocked(refusal)
 }
 
 // failoverTimeLeftLocked returns how much of failoverAllowance remains for t.
@@ -110,5 +125,5 @@ func (c *Client) noActiveErr() error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return &noActiveError{tried: c.describeEndpointsLocked(), refusal: c.refusalLocked()}
+	return c.describeOutageLocked(c.refusalLocked())
 }

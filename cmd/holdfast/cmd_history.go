@@ -122,7 +122,7 @@ func printHistory[T any](ctx context.Context, a *app, f *historyFlags, write fun
 func getHistoryPage(ctx context.Context, c *httpapi.Client, query url.Values, page any) error {
 	err := c.Get(ctx, "/v1/history", query, page)
 	problem, _ := errors.AsType[*httpapi.Problem](err)
-	if problem == nil || !strings.HasPrefix(problem.Field, "slot") || !strings.Contains(problem.Detail, "unknown field") {
+	if problem == nil || !strings.HasPrefix(problem.Field, "slot") || !strings.Contains(problem.Detail, textUnknownField) {
 		return err
 	}
 	if query.Has("slot") {

@@ -145,7 +145,7 @@ func withAdvice(err error) error {
 	var refused *session.ServerError
 	switch {
 	case errors.As(err, &refused) && refused.Code == wire.CodeUnauthenticated:
-		return fmt.Errorf("%w\n%s", err, adviceAuth)
+		return needsTokenError{err}
 	case errors.As(err, &refused) && refused.Code == wire.CodeNotAllowed:
 		return adviseOnDenial(err)
 	case errno.Is(err, syscall.ECONNREFUSED):
@@ -156,7 +156,7 @@ func withAdvice(err error) error {
 
 // adviseOnDenial appends a hint to a "not allowed" error. Only its text tells the cases apart.
 func adviseOnDenial(err error) error {
-	if strings.Contains(err.Error(), "belongs to another identity") {
+	if strings.Contains(err.Error(), textOtherIdentity) {
 		return fmt.Errorf("%w\n%s", err, adviceIdentity)
 	}
 	return fmt.Errorf("%w\n%s", err, adviceScope)

@@ -27,7 +27,7 @@ func (s *clusterStatus) findProblems(survey *httpapi.Survey) {
 	case s.Active == "":
 		s.addProblem(true, "no node is active: no lock can be taken now")
 	case s.activeLoad == nil:
-		s.addProblem(strings.Contains(s.Health, "according to"), "%s is active according to %s, but does not respond: it has just failed, or is unreachable from this machine", displayText(s.Active), displayText(survey.Best.Name))
+		s.addProblem(health.SilentActive, "%s is active according to %s, but does not respond: it has just failed, or is unreachable from this machine", displayText(s.Active), displayText(survey.Best.Name))
 	}
 	if len(actives) > 1 {
 		reason := "a split brain, because they are cut off from or refuse each other"
@@ -45,7 +45,7 @@ func (s *clusterStatus) findProblems(survey *httpapi.Survey) {
 			if n.isActive() {
 				phrase = "is active, but"
 			}
-			inHealth := strings.Contains(s.Health, n.Name+" "+phrase) || (s.noService && strings.Contains(s.Health, noQuorum) && strings.Contains(at.View.Trouble, noQuorum))
+			inHealth := slices.Contains(health.Troubled, n.Name) || (health.NoQuorum && strings.HasPrefix(at.View.Trouble, textNoQuorum))
 			s.addProblem(inHealth, "%s %s %s", displayText(n.Name), phrase, displayText(at.View.Trouble))
 		}
 		if by := s.nodesRetiringSecretOf(survey, n.Name); len(by) > 0 {
@@ -55,7 +55,7 @@ func (s *clusterStatus) findProblems(survey *httpapi.Survey) {
 		switch name := displayText(n.Name); {
 		case n.Refused != "":
 			s.addProblem(true, "%s and %s refuse each other: %s", displayText(survey.Best.Name), name, displayText(n.Refused))
-			if !strings.Contains(s.Health, n.Refused) {
+			if !strings.Contains(s.Health, n.Refused) { // the active node's trouble may quote it
 				s.details = append(s.details, "  "+name+": "+displayText(n.Refused))
 			}
 		case !n.Alive && n.Stopped:

@@ -118,6 +118,13 @@ func withoutVars(env []string, names ...string) []string {
 	})
 }
 
+// needsTokenError is a refusal for a missing or wrong auth token, with advice.
+type needsTokenError struct{ error }
+
+func (e needsTokenError) Error() string { return e.error.Error() + "\n" + adviceAuth }
+
+func (e needsTokenError) Unwrap() error { return e.error }
+
 // mayExplain reports whether the lack of the credential can have caused err.
 func (c credential) mayExplain(err error) bool {
 	switch {
@@ -126,7 +133,7 @@ func (c credential) mayExplain(err error) bool {
 	case errors.Is(err, fs.ErrPermission): // refused by an ingress or a proxy
 		return true
 	case c.valueVar == envAuthToken:
-		return errors.Is(err, client.ErrUnauthorized) || strings.Contains(err.Error(), adviceAuth)
+		return errors.Is(err, client.ErrUnauthorized) || errors.As(err, new(needsTokenError))
 	}
 	return c.valueVar == connenv.Proxy && (errors.Is(err, client.ErrNoActive) || errors.As(err, new(net.Error)))
 }

@@ -113,7 +113,7 @@ func shortDuration(d time.Duration) string {
 // leaseFlagError turns a server's error message about the lease into an error about --lease. It
 // returns nil for any other message.
 func leaseFlagError(message string, lease time.Duration) error {
-	if limit, ok := strings.CutPrefix(message, "lease: "); ok {
+	if limit, ok := strings.CutPrefix(message, textAboutLease); ok {
 		return fmt.Errorf("--lease: %s; %s", shortDuration(lease), limit)
 	}
 	return nil

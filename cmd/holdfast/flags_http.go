@@ -134,7 +134,7 @@ func explainHTTPError(err error) error {
 	case errno.Is(err, syscall.ECONNREFUSED):
 		return fmt.Errorf("%w\n%s", err, adviceNoHTTP)
 	case errors.As(err, &refused) && refused.Code == "unauthenticated" && !refused.NeedsCertificate:
-		return fmt.Errorf("%w\n%s", err, adviceAuth)
+		return needsTokenError{err}
 	case errors.As(err, &refused) && refused.Code == "not-allowed":
 		return adviseOnDenial(err)
 	}

@@ -203,7 +203,7 @@ func adviseOnClientError(err error) error {
 	case errors.As(err, &refused) && refused.Code == wire.CodeNotAllowed:
 		return adviseOnDenial(err)
 	case errors.Is(err, client.ErrUnauthorized):
-		return fmt.Errorf("%w\n%s", err, adviceAuth)
+		return needsTokenError{err}
 	case errors.Is(err, client.ErrMismatch):
 		return fmt.Errorf("%w\n%s", err, adviceMismatch)
 	}

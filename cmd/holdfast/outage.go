@@ -9,6 +9,7 @@ import (
 
 	"holdfast/client"
 	"holdfast/internal/httpapi"
+	"holdfast/internal/outage"
 )
 
 // outageLookupTimeout limits how long a command asks the nodes why none of them is active.
@@ -22,20 +23,17 @@ const (
 // explainNoActive adds the nodes' own reason, or else advice, to an error that means that the lock
 // client found no active node. It returns any other error unchanged.
 func (a *app) explainNoActive(ctx context.Context, err error) error {
-	if !errors.Is(err, client.ErrNoActive) || errors.Is(err, client.ErrUnauthorized) || a.clientTarget == nil || hasOutageReason(err) {
+	if !errors.Is(err, client.ErrNoActive) || errors.Is(err, client.ErrUnauthorized) || a.clientTarget == nil || errors.Is(err, outage.ErrNodeReason) {
 		return err
 	}
 	if reason := a.outageReason(ctx); reason != "" {
 		return fmt.Errorf("%w\n%s", err, reason)
 	}
-	if a.clientTarget.session.Dial != nil && strings.Contains(err.Error(), "redirected to") { // a tunnel cannot follow a redirect
+	if a.clientTarget.session.Dial != nil && errors.Is(err, outage.ErrDeadRedirect) { // a tunnel cannot follow a redirect
 		return fmt.Errorf("%w\n%s", err, adviceForward)
 	}
 	return fmt.Errorf("%w\n%s", err, adviceNoActive)
 }
-
-// hasOutageReason reports whether an error of the lock client quotes a node's own reason.
-func hasOutageReason(err error) bool { return strings.Contains(err.Error(), "does not serve while") }
 
 // outageReason returns why the nodes do not serve, or "" if none says. Before 0.2.3 only the HTTP port
 // gives a reason. /v1/holders gives it to every auth token, and without a key it does nothing else.
@@ -83,7 +81,7 @@ func (a *app) describeOutage(ctx context.Context, c *client.Client) string {
 	if err == nil {
 		return ""
 	}
-	if hasOutageReason(err) {
+	if errors.Is(err, outage.ErrNodeReason) {
 		return ": " + err.Error()
 	}
 	if reason := a.outageReason(ctx); reason != "" {

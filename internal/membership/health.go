@@ -11,6 +11,11 @@ import (
 type Health struct {
 	State  State
 	Detail string // the facts, worst first
+
+	// What Detail states, for callers that add to it.
+	NoQuorum     bool
+	SilentActive bool     // the node that Observer reports as active does not respond
+	Troubled     []string // the nodes whose Trouble it quotes
 }
 
 // State names the worst fact about a cluster.
@@ -41,66 +46,73 @@ func DescribeHealthy(nodes int) string {
 
 // Health summarizes what is wrong with the cluster.
 func (c *Cluster) Health() Health {
-	state, facts := c.serviceHealth()
-	facts = append(facts, c.absentNodes(state)...)
+	h := c.serviceHealth()
+	facts := c.absentNodes(h.State)
+	if h.Detail != "" {
+		facts = slices.Insert(facts, 0, h.Detail)
+	}
 	if names := c.names(func(n Node) bool { return n.SlowDisk }); len(names) > 0 {
 		facts = append(facts, subject(names, "has a slow disk", "have slow disks"))
 	}
 	for _, n := range c.Nodes {
 		switch {
-		case state == NoService || !n.Alive || n.Active:
+		case h.State == NoService || !n.Alive || n.Active:
 		case n.Trouble != "":
 			facts = append(facts, n.Name+" does not serve while "+n.Trouble)
+			h.Troubled = append(h.Troubled, n.Name)
 		case !n.InSync:
 			facts = append(facts, n.Name+" is not in sync")
 		case c.StatusOf(n.Name) == Learner || c.StatusOf(n.Name) == NonMember:
 			facts = append(facts, n.Name+" is not a voter")
 		}
 	}
-	if live, voters := c.countVoters(); state != NoService && live < voters && live == voters/2+1 {
+	if live, voters := c.countVoters(); h.State != NoService && live < voters && live == voters/2+1 {
 		facts = append(facts, fmt.Sprintf("%d of %d voters are left, so one more failure stops the service", live, voters))
 	}
 	if len(facts) == 0 {
 		return Health{}
 	}
-	return Health{state, strings.Join(facts, "; ") + "."}
+	h.Detail = strings.Join(facts, "; ") + "."
+	return h
 }
 
-// serviceHealth reports whether exactly one node grants locks. If so, the state is Degraded, which
-// applies only if there are any facts.
-func (c *Cluster) serviceHealth() (State, []string) {
+// serviceHealth reports whether exactly one node grants locks, with at most one fact. If so, the
+// state is Degraded, which applies only if there are any facts.
+func (c *Cluster) serviceHealth() Health {
 	actives := c.names(func(n Node) bool { return n.Active })
 	live, voters := c.countVoters()
 	refusals := slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Refused })
 	switch {
 	case len(actives) > 1 && (!c.Raft || refusals):
-		return SplitBrain, []string{list(actives) + " are active at the same time, so two clients can hold one lock"}
+		return Health{State: SplitBrain, Detail: list(actives) + " are active at the same time, so two clients can hold one lock"}
 	case len(actives) > 1:
-		return Degraded, []string{list(actives) + " each claim to be active, but only the one with a quorum grants locks"}
+		return Health{State: Degraded, Detail: list(actives) + " each claim to be active, but only the one with a quorum grants locks"}
 	case voters > 0 && live <= voters/2 && (c.ReportedActive == "" || c.ReportedActive == c.Observer):
-		return NoService, []string{fmt.Sprintf("there is no quorum: %d of %d voters reachable, %d more needed", live, voters, voters/2+1-live)}
+		return Health{State: NoService, NoQuorum: true, Detail: fmt.Sprintf("there is no quorum: %d of %d voters reachable, %d more needed", live, voters, voters/2+1-live)}
 	case len(actives) == 1:
 		return c.soleActiveHealth(c.node(actives[0]))
 	case c.ReportedActive != "":
-		return Degraded, []string{c.ReportedActive + " is active according to " + c.Observer + ", but does not respond"}
+		return Health{State: Degraded, SilentActive: true, Detail: c.ReportedActive + " is active according to " + c.Observer + ", but does not respond"}
 	}
 	if names := c.names(func(n Node) bool { return n.Trouble != "" }); len(names) > 0 {
-		return NoService, []string{names[0] + " does not serve while " + c.node(names[0]).Trouble}
+		return Health{State: NoService, Troubled: names[:1], Detail: names[0] + " does not serve while " + c.node(names[0]).Trouble}
 	}
-	return NoService, []string{"no node is active, so no lock is granted"}
+	return Health{State: NoService, Detail: "no node is active, so no lock is granted"}
 }
 
 // soleActiveHealth looks for signs of a second active node that the observer cannot see.
-func (c *Cluster) soleActiveHealth(active Node) (State, []string) {
+func (c *Cluster) soleActiveHealth(active Node) Health {
 	switch {
-	case active.Trouble != "" && c.Raft:
-		return Degraded, []string{active.Name + " is active, but " + active.Trouble}
 	case active.Trouble != "":
-		return PossibleSplitBrain, []string{active.Name + " is active, but " + active.Trouble}
+		h := Health{State: PossibleSplitBrain, Troubled: []string{active.Name}, Detail: active.Name + " is active, but " + active.Trouble}
+		if c.Raft {
+			h.State = Degraded
+		}
+		return h
 	case !c.Raft && 2*len(c.names(isLost)) >= len(c.Nodes)-len(c.names(isStopped)): // a partition is as likely as so many crashes
-		return PossibleSplitBrain, []string{active.Name + " is active without a majority, and if the unreachable nodes are running, one of them is active too"}
+		return Health{State: PossibleSplitBrain, Detail: active.Name + " is active without a majority, and if the unreachable nodes are running, one of them is active too"}
 	}
-	return Degraded, nil
+	return Health{State: Degraded}
 }
 
 // isDown reports whether there is no sign that n is running.

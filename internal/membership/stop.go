@@ -52,6 +52,9 @@ func (c *Cluster) checkCluster(name string) error {
 	actives := c.names(func(n Node) bool { return n.Active })
 	switch {
 	case len(actives) == 0:
+		if h := c.serviceHealth(); h.NoQuorum || len(h.Troubled) > 0 {
+			return fmt.Errorf("%w: %s", ErrNoActive, h.Detail)
+		}
 		return ErrNoActive
 	case len(actives) > 1:
 		return fmt.Errorf("more than one node is active: %s", strings.Join(actives, ", "))

@@ -24,14 +24,13 @@ type ClusterVersion struct {
 type Holdout struct {
 	Name   string
 	Reason string // completes a sentence that starts with Name
-}
 
-// notConnected is the Reason of a node that may well support the version.
-const notConnected = "is not connected"
+	knownOlder bool // false for a node that is only not connected, and may well support the version
+}
 
 // awaitsNodes reports whether the version may rise once all nodes are connected, without an upgrade.
 func (v ClusterVersion) awaitsNodes() bool {
-	return !slices.ContainsFunc(v.HeldBackBy, func(h Holdout) bool { return h.Reason != notConnected })
+	return !slices.ContainsFunc(v.HeldBackBy, func(h Holdout) bool { return h.knownOlder })
 }
 
 // DescribeHoldouts returns HeldBackBy as text.
@@ -105,7 +104,7 @@ func (n *Node) progressTowardLocked(latest locks.Version) ClusterVersion {
 		return cv
 	}
 	for _, h := range n.holdoutsLocked(cv.Latest) {
-		reason := notConnected
+		reason := "is not connected"
 		if h.WasOlder {
 			reason += ", and last ran an older release or had HOLDFAST_MAX_CLUSTER_VERSION set"
 		}
@@ -115,7 +114,7 @@ func (n *Node) progressTowardLocked(latest locks.Version) ClusterVersion {
 		if h.Linked && n.peerRankLocked(h.Name) == replica.Nobody {
 			reason = fmt.Sprintf("has HOLDFAST_MAX_CLUSTER_VERSION=%d", h.MaxVersion)
 		}
-		cv.HeldBackBy = append(cv.HeldBackBy, Holdout{h.Name, reason})
+		cv.HeldBackBy = append(cv.HeldBackBy, Holdout{Name: h.Name, Reason: reason, knownOlder: h.WasOlder || h.Linked})
 	}
 	return cv
 }

@@ -114,6 +114,6 @@ func (e *Engine) endEpoch(why replica.Why) {
 	e.mesh.SetRole(replica.Standby, why)
 	e.emit(replica.BecomeStandby{})
 	if speculative {
-		e.rebuildTable()
+		e.rebuildTable(why)
 	}
 }

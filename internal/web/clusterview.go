@@ -34,7 +34,7 @@ type holdoutBody struct {
 func newClusterVersionBody(v node.ClusterVersion) clusterVersionBody {
 	b := clusterVersionBody{InForce: v.InForce, Latest: v.Latest, HeldBackBy: []holdoutBody{}}
 	for _, h := range v.HeldBackBy {
-		b.HeldBackBy = append(b.HeldBackBy, holdoutBody(h))
+		b.HeldBackBy = append(b.HeldBackBy, holdoutBody{h.Name, h.Reason})
 	}
 	return b
 }

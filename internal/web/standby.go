@@ -72,6 +72,9 @@ type redirectBody struct {
 // a second hop.
 func (s *Server) redirectResponse(r *http.Request, at node.ActiveNode) *reply.Response {
 	if _, forwarded := forwardedFrom(r); forwarded {
+		if at.Problem != "" && !at.Here {
+			return reply.Fail(reply.NoActive, "the request was forwarded to a node that does not serve while "+at.Problem)
+		}
 		return reply.Fail(reply.NoActive, "the request was forwarded to a node that is not active: retry")
 	}
 	target := s.urlForClient(r, at)
