@@ -22,6 +22,9 @@ func newMemberCanStopCmd(a *app) *cobra.Command {
 the voters to remain, and priority mode one node. A node counts only if it responds
 to this command, is in sync, reaches the others that count, and has no slow disk.
 
+If such a node is still copying the history after a restart, the command waits up
+to 5 s for it. Missing history is only a warning.
+
 The check reserves nothing: stop one node at a time.
 
 Exit codes: 0 it can stop; 1 it cannot; 69 no node is active; 125 no such node,
@@ -36,7 +39,7 @@ no node responds, or refused.`,
 				return err
 			}
 			defer c.Close()
-			survey, err := c.Survey(cmd.Context())
+			survey, err := a.surveyForStop(cmd.Context(), c, args[0])
 			if err != nil {
 				return explainHTTPError(err)
 			}

@@ -23,7 +23,7 @@ func (d *Daemon) newBackfillService() *backfill.Service {
 func (d *Daemon) startObservers(ctx context.Context) {
 	d.goroutines.Go(func() { d.sampler.Run(ctx) })
 	d.goroutines.Go(func() { d.node.WatchQueues(ctx) })
-	if d.links != nil {
-		d.goroutines.Go(func() { d.newBackfillService().Run(ctx) })
+	if d.backfill != nil {
+		d.goroutines.Go(func() { d.backfill.Run(ctx) })
 	}
 }

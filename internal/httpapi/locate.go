@@ -132,3 +132,19 @@ func (c *Client) FetchVersion(ctx context.Context, at *NodeView) string {
 	}
 	return node.Version
 }
+
+// The states of a node that lacks part of the history.
+const (
+	HistoryPending = "pending"
+	HistoryFailed  = "failed"
+)
+
+// FetchHistoryCopy returns whether a node has copied the history from its peers. It returns "" if the
+// request fails, as it does at a release that does not report this.
+func (c *Client) FetchHistoryCopy(ctx context.Context, at *NodeView) string {
+	var node Node
+	if c.GetFrom(ctx, at, "/v1/node?history_copy=1", &node) != nil || node.Name != at.Name { // a proxy may choose another node
+		return ""
+	}
+	return node.HistoryCopy
+}

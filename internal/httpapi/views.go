@@ -101,6 +101,7 @@ type Node struct {
 	Replies  map[string]uint64 `json:"replies"` // totals since the node started, by outcome
 
 	CertificateWarning string `json:"certificate_warning"` // only on request
+	HistoryCopy        string `json:"history_copy"`        // only on request
 }
 
 // Lock is the response of GET /v1/lock. Durations are in seconds.

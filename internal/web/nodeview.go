@@ -10,10 +10,11 @@ import (
 	"holdfast/internal/web/reply"
 )
 
-type nodeInput struct{ certificateWarning bool }
+type nodeInput struct{ certificateWarning, historyCopy bool }
 
 var nodeSchema = params.Schema[nodeInput]{
 	params.Optional("certificate_warning", func(in *nodeInput) *bool { return &in.certificateWarning }, params.Bool),
+	params.Optional("history_copy", func(in *nodeInput) *bool { return &in.historyCopy }, params.Bool),
 }
 
 type nodeBody struct {
@@ -38,6 +39,7 @@ type nodeBody struct {
 	Replies      map[string]uint64 `json:"replies"` // reply counts since startup, by outcome
 
 	CertificateWarning string `json:"certificate_warning,omitempty"` // only on request
+	HistoryCopy        string `json:"history_copy,omitempty"`        // only on request
 }
 
 type addressesBody struct {
@@ -63,6 +65,9 @@ func (s *Server) nodeView(_ *http.Request, in nodeInput) *reply.Response {
 	}
 	if in.certificateWarning && s.cfg.CertificateWarning != nil {
 		body.CertificateWarning = s.cfg.CertificateWarning()
+	}
+	if in.historyCopy && s.cfg.HistoryCopy != nil {
+		body.HistoryCopy = s.cfg.HistoryCopy()
 	}
 	return reply.OK(body, body.Role)
 }

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/internal/history"
@@ -61,5 +62,31 @@ func TestRequestWithoutProofIsRefused(t *testing.T) {
 	newTestService(t, 1, "secret").ServeHTTP(sent, httptest.NewRequest(http.MethodGet, Path, nil))
 	if sent.Code != http.StatusForbidden {
 		t.Errorf("status %d; want 403", sent.Code)
+	}
+}
+
+func TestStateIsPendingUntilTheFirstFetch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))) // fencing tokens are derived from the clock
+		s := newTestService(t, 0, "secret")
+		go s.Run(t.Context())
+		time.Sleep(history.ImportMargin)
+		if got := s.State(); got != Pending {
+			t.Errorf("before the fetch: %s", got)
+		}
+		time.Sleep(time.Second)
+		if got := s.State(); got != Complete {
+			t.Errorf("after the fetch: %s", got)
+		}
+	})
+}
+
+func TestNodeWithoutHistoryHasNothingToFetch(t *testing.T) {
+	n, err := node.New(node.Config{Name: "n", Table: locks.DefaultConfig()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := (&Service{Node: n}).State(); got != Complete {
+		t.Errorf("got %s", got)
 	}
 }
