@@ -26,8 +26,8 @@ type throttlingHandler struct {
 
 // withRoleAndEpoch adds the node's role and epoch to a record, unless it already has those
 // attributes.
-func (h *throttlingHandler) withRoleAndEpoch(r slog.Record) slog.Record {
-	get := h.shared.roleAndEpoch.Load()
+func (s *handlerState) withRoleAndEpoch(r slog.Record) slog.Record {
+	get := s.roleAndEpoch.Load()
 	if get == nil {
 		return r
 	}
@@ -58,7 +58,7 @@ func (h *throttlingHandler) Handle(ctx context.Context, r slog.Record) error {
 			r.AddAttrs(slog.Int("skipped", skipped))
 		}
 	}
-	return h.Handler.Handle(ctx, h.withRoleAndEpoch(r))
+	return h.Handler.Handle(ctx, h.shared.withRoleAndEpoch(r))
 }
 
 // isRoleChange reports whether r logs a role change. Those are never throttled: they show which

@@ -60,6 +60,16 @@ func (l *Logger) AuditWriter(component string) func(ctx context.Context, r slog.
 	}
 }
 
+// ActionWriter is AuditWriter for operator actions, which wait no longer than an ordinary line.
+func (l *Logger) ActionWriter(component string) func(slog.Record) {
+	write := l.AuditWriter(component)
+	return func(r slog.Record) {
+		ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
+		defer cancel()
+		_ = write(ctx, l.shared.withRoleAndEpoch(r)) // the output writes the line later, or counts it as lost
+	}
+}
+
 // Run writes the lines that wait for a stalled reader once it resumes, until ctx ends.
 func (l *Logger) Run(ctx context.Context) {
 	for {

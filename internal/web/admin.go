@@ -2,7 +2,6 @@ package web
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -15,9 +14,6 @@ import (
 	"holdfast/internal/web/params"
 	"holdfast/internal/web/reply"
 )
-
-// actionLogTimeout is how long the response to an operator action waits for its log line.
-const actionLogTimeout = 100 * time.Millisecond
 
 // audit records an operator action, successful or not, in the log and the event feed.
 func (s *Server) audit(r *http.Request, notice feed.Notice) {
@@ -34,12 +30,9 @@ func (s *Server) audit(r *http.Request, notice feed.Notice) {
 	if notice.Token != 0 {
 		attrs = append(attrs, "token", uint64(notice.Token))
 	}
-	role, epoch := s.node.RoleAndEpoch()
 	line := slog.NewRecord(time.Now(), slog.LevelInfo, "operator: "+notice.Action, 0)
-	line.Add(append(attrs, "role", role.String(), "epoch", uint64(epoch))...)
-	ctx, cancel := context.WithTimeout(r.Context(), actionLogTimeout)
-	defer cancel()
-	_ = s.cfg.LogAction(ctx, line) // the log writes the line later, or counts it as lost
+	line.Add(attrs...)
+	s.cfg.LogAction(line)
 }
 
 func (s *Server) forceRelease(r *http.Request, in params.Lock) *reply.Response {
