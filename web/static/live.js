@@ -6,31 +6,45 @@ import { offer, patchRows, withdraw } from "./rows.js";
 
 const atLeast = 1000; // from one refresh to the next
 const restFor = 4; // times what the last one took: a node with a million keys has other things to do
+const maxRestSeconds = 4; // from a response to the next request, even if nothing is pushed
+const staleAfterSeconds = 7; // without a response to a request
+const requestTimeout = 15000;
 
 const pill = document.getElementById("pill");
 const label = document.getElementById("pill-text");
 const pauseButton = document.getElementById("pause");
+const source = pill ? location.href : new URL("../ui/help", import.meta.url); // a page without live updates needs only the health line
 
 let paused = false;
 let connected = null; // null: not yet known
 let answers = true; // the last time that the page was asked for
 let freshAt = Date.now();
-let startedAt = 0;
+let startedAt = -Infinity;
 let took = 0;
 let busy = false;
 let again = false;
 let timer = 0;
+let seconds = 0; // since a request began or ended; counted, so that the time for which a tab is suspended is left out
 
 export function follow() {
+	if (!document.getElementById("health")) return;
+	document.addEventListener("visibilitychange", () => document.hidden || refreshSoon());
+	setInterval(tick, 1000);
 	if (!pill) return;
 	pauseButton.hidden = false;
 	pauseButton.addEventListener("click", togglePause);
-	document.addEventListener("visibilitychange", () => document.hidden || refreshSoon());
 	feed(refreshSoon, (state) => {
 		connected = state === "live";
 		show();
 	});
-	setInterval(show, 1000);
+	show();
+}
+
+// tick notices a silent node, whose connections stay open.
+function tick() {
+	seconds++;
+	if (busy && seconds >= staleAfterSeconds) answers = false;
+	if (!busy && seconds >= maxRestSeconds) refreshSoon();
 	show();
 }
 
@@ -51,16 +65,20 @@ function refreshSoon() {
 		again = true;
 		return;
 	}
-	timer = setTimeout(refresh, Math.max(0, startedAt + Math.max(atLeast, restFor * took) - Date.now()));
+	const period = Math.max(atLeast, Math.min(restFor * took, took + 1000 * maxRestSeconds));
+	timer = setTimeout(refresh, Math.max(0, startedAt + period - performance.now()));
 }
 
 async function refresh() {
 	timer = 0;
 	if (paused) return;
 	busy = true;
-	startedAt = Date.now();
+	connected ??= false;
+	seconds = 0;
+	startedAt = performance.now();
 	const page = await ask();
-	took = Date.now() - startedAt;
+	took = performance.now() - startedAt;
+	seconds = 0;
 	answers = page !== null;
 	if (page && !paused) {
 		apply(page);
@@ -77,10 +95,11 @@ async function refresh() {
 // ask returns the page as it is now, null if it can't be had.
 async function ask() {
 	try {
-		const answer = await fetch(location.href, { headers: { Accept: "text/html" } });
-		if (answer.status === 401) location.reload(); // signed out, perhaps in another tab: the form leads back here
+		const answer = await fetch(source, { headers: { Accept: "text/html" }, signal: AbortSignal.timeout(requestTimeout) });
+		if (answer.status === 401 && pill) location.reload(); // signed out, perhaps in another tab: the form leads back here
 		if (!answer.ok) return null;
-		return new DOMParser().parseFromString(await answer.text(), "text/html");
+		const page = new DOMParser().parseFromString(await answer.text(), "text/html");
+		return page.getElementById("health") ? page : null; // a proxy may respond with a page of its own
 	} catch {
 		return null; // the pill tells how old the page is
 	}
@@ -115,10 +134,12 @@ function applyPart(part, fresh) {
 }
 
 function show() {
+	document.getElementById("stale").hidden = answers;
+	if (!pill) return;
 	if (connected === null && !paused) return; // the page says when it was made
 	const age = Math.round((Date.now() - freshAt) / 1000);
 	let state = "live";
-	let words = age > 3 ? `live · no change for ${age} s` : "live";
+	let words = age > maxRestSeconds + 1 ? `live · ${age} s old` : "live";
 	if (paused) {
 		state = "paused";
 		words = `paused · ${age} s old`;

@@ -41,6 +41,8 @@ type fixture struct {
 	waiterSession   *node.Session
 	blockWebSockets bool // /v1/ws responds 404; set it before opening a page
 
+	writeGate sync.RWMutex // while it is locked, the server sends nothing
+
 	mu          sync.Mutex // guards the fields below
 	unreachable bool
 	outageCtx   context.Context // cancelled when an outage starts, to end requests in flight
@@ -116,7 +118,9 @@ func newFixture(t testing.TB, change func(*web.Config)) *fixture {
 		t.Fatal(err)
 	}
 	s := &fixture{node: n, handler: server.Handler(), tokensByKey: map[string]locks.Token{}}
-	port := httptest.NewServer(s.withOutages(s.withWebSocketBlock(server.Handler())))
+	port := httptest.NewUnstartedServer(s.withOutages(s.withWebSocketBlock(server.Handler())))
+	port.Listener = gatedListener{port.Listener, &s.writeGate}
+	port.Start()
 	s.url = port.URL
 	t.Cleanup(func() { port.Close(); cancel(); <-ended })
 	s.holderSession = n.Open(locks.Origin{Owner: "build-7.example/412", Remote: "10.0.3.17:50122", Transport: "native", Identity: ""}, tokenSink{s.tokensByKey, node.ClientReport{Software: "holdfast-go/0.1"}})

@@ -26,7 +26,7 @@ type layout struct {
 	Identity      string // signed-in identity; "" if auth is off
 	KeyPrefixes   string // key prefixes that the viewer is limited to; "": all keys
 	ReadOnly      bool   // the dashboard is in read-only mode
-	Live          bool   // scripts refresh the page
+	Live          bool   // scripts refresh the whole page, not only its health line
 	WatchPrefix   string // key prefix whose grants and releases the page watches; "": none
 	Replica       *replicaNote
 	OtherNodes    []navLink // links to this page on other nodes, shown if this one becomes unreachable
