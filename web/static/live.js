@@ -128,9 +128,8 @@ function applyPart(part, fresh) {
 	}
 	wanted.tBodies[0].replaceWith(shown.cloneNode(true)); // the rows are done
 	const note = document.querySelector(".moved");
-	note?.remove();
+	if (note) wanted.closest(".scroll").before(note.cloneNode(true));
 	morph(part, fresh);
-	if (note) table.closest(".scroll").before(note);
 }
 
 function show() {

@@ -23,36 +23,39 @@ function kept(element, name) {
 }
 
 function keyOf(node) {
-	return node.nodeType === Node.ELEMENT_NODE ? node.dataset.id || node.id : "";
-}
-
-function same(a, b) {
-	return a.nodeType === b.nodeType && a.nodeName === b.nodeName && keyOf(a) === keyOf(b);
+	if (node.nodeType !== Node.ELEMENT_NODE) return "";
+	return node.dataset.id || node.id || (node.matches("a.name") ? node.getAttribute("href") : "");
 }
 
 function morphChildren(from, to) {
-	const keyed = new Map();
-	for (const child of from.childNodes) {
-		const key = keyOf(child);
-		if (key) keyed.set(key, child);
+	const pairs = pairChildren(from, to);
+	const staying = new Set(pairs.values());
+	for (const child of [...from.childNodes]) {
+		if (!staying.has(child)) child.remove();
 	}
 	let at = from.firstChild;
-	for (const wanted of [...to.childNodes]) {
-		const key = keyOf(wanted);
-		const old = key ? keyed.get(key) : at;
-		if (old && same(old, wanted)) {
-			if (old === at) at = at.nextSibling;
-			else from.insertBefore(old, at);
-			change(old, wanted);
-		} else {
+	for (const [wanted, old] of pairs) {
+		if (!old) {
 			from.insertBefore(document.importNode(wanted, true), at);
+			continue;
 		}
+		// A node that is moved loses the focus, so the others are moved around that one.
+		if (old === at || old.contains(document.activeElement)) at = old.nextSibling;
+		else from.insertBefore(old, at);
+		change(old, wanted);
 	}
-	while (at) {
-		const gone = at;
-		at = at.nextSibling;
-		gone.remove();
+}
+
+// pairChildren maps each child of to to the first unused child of from with the same name and key, if any.
+function pairChildren(from, to) {
+	const identity = (node) => `${node.nodeName} ${keyOf(node)}`;
+	const unused = new Map();
+	for (const child of from.childNodes) {
+		const id = identity(child);
+		if (!unused.has(id)) unused.set(id, []);
+		unused.get(id).push(child);
 	}
+	return new Map([...to.childNodes].map((wanted) => [wanted, unused.get(identity(wanted))?.shift()]));
 }
 
 function change(old, wanted) {

@@ -25,6 +25,7 @@ export function offer(table, apply) {
 	let note = document.querySelector(".moved");
 	if (!note) {
 		note = document.createElement("p");
+		note.id = "moved";
 		note.className = "moved";
 		note.setAttribute("role", "status");
 		const button = document.createElement("button");

@@ -2,10 +2,10 @@ package ui
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -25,7 +25,7 @@ type clientsPage struct {
 }
 
 type clientRow struct {
-	ID        string
+	ID        string // includes the address, because a restarted node reuses session numbers
 	Owner     string
 	Identity  string
 	Software  []textSegment
@@ -117,7 +117,7 @@ func clientHeaders(by string, desc bool, filter string) []columnHeader {
 func newClientRow(c *node.ClientDetail, now time.Time) clientRow {
 	o := &c.Origin
 	return clientRow{
-		ID: strconv.FormatUint(uint64(c.Session), 10), Owner: o.Owner, Identity: o.Identity, Software: splitInvisible(orDefault(c.Software, "–")),
+		ID: fmt.Sprint(c.Session, " ", o.Remote), Owner: o.Owner, Identity: o.Identity, Software: splitInvisible(orDefault(c.Software, "–")),
 		Remote: orDefault(o.Remote, "–"), Transport: orDefault(o.Transport, "–"), OpenFor: formatAge(now, c.Since), OpenedAt: newDisplayTime(c.Since),
 		Holds: formatInt(c.Holds), Waiting: formatInt(c.Waiting), Pending: formatInt(c.Pending), Buffered: formatBytes(int64(c.Buffered)),
 	}

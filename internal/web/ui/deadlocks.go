@@ -20,6 +20,7 @@ type deadlocksPage struct {
 }
 
 type deadlockCard struct {
+	ID          string
 	Title       string
 	Steps       []waitgraph.Step
 	Omitted     int      // number of steps not shown
@@ -47,7 +48,7 @@ func (u *UI) serveDeadlocks(w http.ResponseWriter, r *http.Request) {
 		others := slices.DeleteFunc(d.Owners, func(owner string) bool {
 			return slices.ContainsFunc(steps, func(s waitgraph.Step) bool { return s.Owner == owner })
 		})
-		p.Cards = append(p.Cards, deadlockCard{title, steps, len(d.Cycle) - len(steps), others})
+		p.Cards = append(p.Cards, deadlockCard{ownerURL(steps[0].Owner), title, steps, len(d.Cycle) - len(steps), others})
 	}
 	writePage(w, r, http.StatusOK, deadlocksView(p))
 }

@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"fmt"
 	"net/http"
 	"net/url"
 	"time"
@@ -17,6 +18,7 @@ type eventsPage struct {
 }
 
 type eventRow struct {
+	ID       string
 	At       displayTime
 	Ago      string
 	Kind     string
@@ -79,9 +81,12 @@ func eventRows(events []Event, now time.Time) []eventRow {
 	return all
 }
 
+// rowID includes the time, because Seq starts again when the node restarts.
+func (e *Event) rowID() string { return fmt.Sprintf("%d-%d", e.At.Unix(), e.Seq) }
+
 func newEventRow(e *Event, now time.Time) eventRow {
 	row := eventRow{
-		At: newDisplayTime(e.At), Ago: formatDuration(now.Sub(e.At)), Kind: e.Kind, Severity: [...]string{"news", "warning", "alarm"}[e.Severity],
+		ID: e.rowID(), At: newDisplayTime(e.At), Ago: formatDuration(now.Sub(e.At)), Kind: e.Kind, Severity: [...]string{"news", "warning", "alarm"}[e.Severity],
 		Owner: e.Owner, Text: splitInvisible(e.Text), Identity: splitInvisible(e.Identity), Remote: e.Remote, Result: e.Result,
 	}
 	if e.Reason != "" {

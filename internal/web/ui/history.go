@@ -41,6 +41,7 @@ type historyList struct {
 }
 
 type historyRow struct {
+	ID                 string
 	Key, Owner, Remote string
 	Ended              displayTime
 	Granted, Token     string
@@ -130,7 +131,7 @@ func newHistoryRow(r *history.Record, isOperator bool) historyRow {
 	row := historyRow{
 		Key: r.Key, Owner: r.Owner, Remote: r.Remote, Ended: newDisplayTime(r.Ended), Granted: "–", Token: "–",
 		Waited: formatDuration(r.Waited), HeldFor: "–", Outcome: r.Outcome.String(), Abnormal: r.Outcome != locks.ByRelease, Weight: r.Weight,
-		SlotNumbers: r.SlotNumbers(),
+		SlotNumbers: r.SlotNumbers(), ID: rowID(isOperator, r.Key, r.Cursor.UnixNano()),
 	}
 	if r.Token != 0 {
 		row.Granted = r.Granted().UTC().Format(time.DateTime)

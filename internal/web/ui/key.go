@@ -38,6 +38,7 @@ type keyPage struct {
 }
 
 type holderRow struct {
+	ID           string
 	Owner        string
 	Remote       string
 	Transport    string
@@ -59,6 +60,7 @@ type holderRow struct {
 }
 
 type waiterRow struct {
+	ID        string
 	Position  string
 	Owner     string
 	Remote    string
@@ -123,7 +125,7 @@ func newKeyPage(v *locks.KeyView, now locks.Time, isOperator, canAct bool) keyPa
 		p.Holders = append(p.Holders, row)
 	}
 	for i := range v.Waiters {
-		p.Waiters = append(p.Waiters, newWaiterRow(v.Key, &v.Waiters[i], now, canAct))
+		p.Waiters = append(p.Waiters, newWaiterRow(v.Key, &v.Waiters[i], now, isOperator, canAct))
 	}
 	return p
 }
@@ -144,7 +146,7 @@ func seemsGone(h *locks.HolderView, now locks.Time) bool {
 func newHolderRow(key string, h *locks.HolderView, now locks.Time, isOperator, canAct bool) holderRow {
 	held, percent := now.Sub(h.Since), leasePercent(h, now)
 	row := holderRow{
-		Owner: h.Origin.Owner, Remote: orDefault(h.Origin.Remote, "–"), Transport: orDefault(h.Origin.Transport, "–"),
+		ID: rowID(isOperator, key, h.Token), Owner: h.Origin.Owner, Remote: orDefault(h.Origin.Remote, "–"), Transport: orDefault(h.Origin.Transport, "–"),
 		Identity: h.Origin.Identity, Token: "hidden", HeldFor: formatDuration(held), Lease: formatDuration(h.Lease),
 		LeasePercent: percent, LeaseLow: percent < explain.LowLeasePercent && !h.Finished, Shared: h.Shared, SlotNumbers: h.Slot.Numbers(h.MoreSlots),
 		Extended: "no extension seen", Connection: h.Connection, Finished: h.Finished, ClientLost: h.ClientLost(), Value: h.Origin.Value,
@@ -171,10 +173,13 @@ func leasePercent(h *locks.HolderView, now locks.Time) int {
 	return percentOf(h.Lease, now.Sub(began)+h.Lease)
 }
 
-func newWaiterRow(key string, w *locks.WaiterView, now locks.Time, canAct bool) waiterRow {
+func newWaiterRow(key string, w *locks.WaiterView, now locks.Time, isOperator, canAct bool) waiterRow {
 	row := waiterRow{
-		Position: formatInt(w.Position), Owner: w.Origin.Owner, Remote: orDefault(w.Origin.Remote, "–"),
+		ID: rowID(isOperator, key, w.Ticket), Position: formatInt(w.Position), Owner: w.Origin.Owner, Remote: orDefault(w.Origin.Remote, "–"),
 		Waited: formatDuration(now.Sub(w.Since)), TimeLeft: "no limit", Weight: int(w.Weight), Shared: w.Shared, Connected: w.Connected,
+	}
+	if w.Ticket.IsZero() {
+		row.ID = rowID(isOperator, key, w.Since, w.Origin.Owner, w.Origin.Remote)
 	}
 	if w.Wait > 0 {
 		row.TimeLeft = formatDuration(w.Wait)

@@ -67,6 +67,7 @@ type topList struct {
 }
 
 type topListRow struct {
+	ID       string // "" if the list has each key only once
 	Key      string
 	Owner    string
 	Value    string

@@ -30,6 +30,7 @@ type ownerPage struct {
 
 type chainRow struct {
 	waitgraph.Link
+	ID     string
 	Waited string
 	Need   string     // what the waiter needs; "" if that is obvious
 	Holder *holderRow // nil if the blocker is a waiter
@@ -56,6 +57,7 @@ func (u *UI) serveOwner(w http.ResponseWriter, r *http.Request) {
 	}
 	for _, l := range o.Chain {
 		row := chainRow{Link: l, Waited: formatDuration(now.Sub(l.Since))}
+		row.ID = rowID(viewer.isOperator, l.Key, l.Owner, l.Since, l.Blocker.Token, l.Blocker.Origin.Owner)
 		row.Need = explain.Wait{Shared: l.Shared, Limit: l.Limit, Weight: int(l.Weight), Ahead: l.Position - 1, Readers: l.Readers, Capacity: l.Capacity, InUse: l.InUse}.Need()
 		if l.Blocker.Token != 0 {
 			row.Holder = new(holder(l.Key, l.Blocker))

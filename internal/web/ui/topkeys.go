@@ -118,7 +118,7 @@ func (vw viewer) recentExpiries(now time.Time) topList {
 	list := topList{Title: "Expired in the last hour", Relation: "lost by", EmptyText: "No expiries.", URL: "/ui/events?kind=expired"}
 	for _, e := range vw.recentEvents(EventFilter{Kind: "expired"}, topListSize) {
 		if age := now.Sub(e.At); age < time.Hour {
-			list.Rows = append(list.Rows, topListRow{Key: e.Key, Owner: e.Owner, Value: formatDuration(age) + " ago"})
+			list.Rows = append(list.Rows, topListRow{ID: e.rowID(), Key: e.Key, Owner: e.Owner, Value: formatDuration(age) + " ago"})
 		}
 	}
 	return list
