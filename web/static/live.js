@@ -96,7 +96,7 @@ async function refresh() {
 async function ask() {
 	try {
 		const answer = await fetch(source, { headers: { Accept: "text/html" }, signal: AbortSignal.timeout(requestTimeout) });
-		if (answer.status === 401 && pill) location.reload(); // signed out, perhaps in another tab: the form leads back here
+		if (answer.status === 401) location.replace(location.pathname + location.search); // signed out, perhaps in another tab: the form leads back here
 		if (!answer.ok) return null;
 		const page = new DOMParser().parseFromString(await answer.text(), "text/html");
 		return page.getElementById("health") ? page : null; // a proxy may respond with a page of its own
@@ -133,7 +133,7 @@ function applyPart(part, fresh) {
 }
 
 function show() {
-	document.getElementById("stale").hidden = answers;
+	document.getElementById("stale")?.toggleAttribute("hidden", answers); // a form forwarded to an older node has none
 	if (!pill) return;
 	if (connected === null && !paused) return; // the page says when it was made
 	const age = Math.round((Date.now() - freshAt) / 1000);

@@ -261,20 +261,22 @@ func TestPollingWithoutWebSocket(t *testing.T) {
 // An open page whose session is revoked shows the sign-in form instead of stale data.
 func TestRevokedSessionShowsSignIn(t *testing.T) {
 	known := []auth.Token{{Name: "alice", Hash: auth.HashOf([]byte("correct-horse")), Rights: auth.Rights{Scope: auth.Read}}}
-	guard := auth.NewGuard(known)
-	s := newFixture(t, func(c *web.Config) { c.Auth = guard })
-	b := openTab(t, s)
-	b.Visit("/ui/login?back=/ui/locks")
-	b.LoadExpecting("/ui/locks", browsertest.Fill("input[name=token]", "correct-horse"), browsertest.Click("button.button"))
-	b.WaitUntil(jsPageReady)
-	b.LoadExpecting("/ui/locks", func(context.Context, *chromedp.Target) (none chromedp.Void, err error) {
-		guard.Replace(nil)
-		s.hold("k", time.Hour)
-		return none, nil
-	})
-	b.MustShow("Sign in to Holdfast")
-	b.IgnoreErrors("401")
-	b.IgnoreErrors("WebSocket")
+	for _, path := range []string{"/ui/locks", "/ui/history"} { // with and without live updates
+		guard := auth.NewGuard(known)
+		s := newFixture(t, func(c *web.Config) { c.Auth = guard })
+		b := openTab(t, s)
+		b.Visit("/ui/login?back=" + path)
+		b.LoadExpecting(path, browsertest.Fill("input[name=token]", "correct-horse"), browsertest.Click("button.button"))
+		b.WaitUntil(jsPageReady)
+		b.LoadExpecting(path, func(context.Context, *chromedp.Target) (none chromedp.Void, err error) {
+			guard.Replace(nil)
+			s.hold("k", time.Hour)
+			return none, nil
+		})
+		b.MustShow("Sign in to Holdfast")
+		b.IgnoreErrors("401")
+		b.IgnoreErrors("WebSocket")
+	}
 }
 
 // During an outage an open page shows that it is reconnecting, and it resumes updating when the

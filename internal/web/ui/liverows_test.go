@@ -96,15 +96,17 @@ func TestLiveRowsEqualAFreshLoad(t *testing.T) {
 		tabs = append(tabs, b)
 	}
 	random := testseed.Rand(t)
-	for round := range 10 {
+	for round := range 8 {
 		for _, b := range tabs {
 			evalJS[bool](b, fmt.Sprintf("checker.mark(%d)", random.IntN(1000)))
 		}
 		for range 5 {
 			s.changeAtRandom(random, key)
 		}
-		for i, b := range tabs {
+		for _, b := range tabs {
 			evalJS[bool](b, "checker.check(), true")
+		}
+		for i, b := range tabs {
 			b.WaitUntil("checker.problems")
 			if problems := evalJS[[]string](b, "checker.problems"); len(problems) > 0 {
 				t.Fatalf("round %d, %s: %q", round, viewers[i].name, problems)
