@@ -10,6 +10,7 @@ import (
 type Filter struct {
 	Prefix     string
 	Contains   string
+	Pattern    string  // matches the start of a key; an asterisk stands for any text
 	State      string  // "held", "free", or "" = either
 	Owner      *string // owner of any holder; nil: no filter
 	MinWaiters int
@@ -29,12 +30,14 @@ func (f *Filter) matcher() func(summary *locks.KeySummary) bool {
 	held := f.State == "held"
 	prefix := []byte(f.Prefix)
 	part := []byte(f.Contains)
+	pattern := parsePattern(f.Pattern)
 	owner := f.Owner
 	return func(summary *locks.KeySummary) bool {
 		return int64(summary.Waiters) >= least &&
 			(either || held == (summary.Holders > 0)) &&
 			bytes.HasPrefix(summary.Key, prefix) &&
 			(len(part) == 0 || bytes.Contains(summary.Key, part)) &&
+			(pattern == nil || pattern.matches(summary.Key)) &&
 			(owner == nil || summary.HeldBy(*owner))
 	}
 }

@@ -10,31 +10,40 @@ import (
 )
 
 func TestPagesOfFoldersHaveExactCounts(t *testing.T) {
-	keys := []string{"app/", "app/plain"}
+	keys := []string{"app/plain"}
 	var want []Folder
 	for i := range 20 {
 		prefix := fmt.Sprintf("app/%02d%c", i, "/:"[i%2])
-		want = append(want, Folder{prefix, i + 1, 2 * (i + 1)})
-		for j := range i + 1 {
-			keys = append(keys, fmt.Sprint(prefix, j, "/deeper"))
+		want = append(want, Folder{prefix + "shared/", i + 2, 2 * (i + 2)})
+		for j := range i + 2 {
+			keys = append(keys, fmt.Sprint(prefix, "shared/", j/2, "/deeper", j))
 		}
+		keys = append(keys, fmt.Sprintf("app/%02dalone/key", i))
 	}
+	want[0].Prefix += "0/"
 	random := rand.New(rand.NewPCG(1, 2))
 	for size := 1; size <= len(want)+1; size++ {
-		var got []Folder
-		for after, more := "", true; more; {
-			f := Folders{After: after, Size: size}
-			for _, i := range random.Perm(len(keys)) {
-				f.add(&locks.KeySummary{Key: []byte(keys[i]), Waiters: 2}, len("app/"))
+		for _, window := range []int{1, 5, 100} {
+			var got []Folder
+			for after, more := "", true; more; more = after != "" {
+				f := Folders{After: after, Size: size, Window: window}
+				if size%2 == 0 { // in sorted order, the parent changes after folders have been counted
+					slices.Sort(keys)
+				} else {
+					random.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
+				}
+				for _, key := range append(keys, "app/") {
+					f.add(&locks.KeySummary{Key: []byte(key), Waiters: 2})
+				}
+				page, next := f.Page()
+				if len(page) > size || len(f.byName) > window || f.Parent != (Folder{"app/", len(keys) + 1, 2 * (len(keys) + 1)}) {
+					t.Fatalf("size %d, window %d: a page of %d from %d folders in %v", size, window, len(page), len(f.byName), f.Parent)
+				}
+				got, after = append(got, page...), next
 			}
-			if len(f.Page) == 0 || len(f.Page) > size {
-				t.Fatalf("size %d: a page of %d", size, len(f.Page))
+			if !slices.Equal(got, want) {
+				t.Errorf("size %d, window %d: %v", size, window, got)
 			}
-			got = append(got, f.Page...)
-			after, more = got[len(got)-1].Prefix, f.More
-		}
-		if !slices.Equal(got, want) {
-			t.Errorf("size %d: %v", size, got)
 		}
 	}
 }

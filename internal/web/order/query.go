@@ -77,7 +77,7 @@ func (s *pageSelector) offer(summary *locks.KeySummary) {
 	}
 	s.total++
 	if s.Folders != nil {
-		s.Folders.add(summary, len(s.Prefix))
+		s.Folders.add(summary)
 	}
 	m := s.Column.sortKeyOf(summary)
 	if s.from != nil && s.compare(&m, s.from) <= 0 {

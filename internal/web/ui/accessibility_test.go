@@ -64,6 +64,9 @@ func (b browserTab) checkAccessibility(page string) {
 			b.T.Errorf("%s: %d of %s", page, roles[role], role)
 		}
 	}
+	if texts := evalJS[[]string](b, jsOutsideLandmarks); len(texts) > 0 {
+		b.T.Errorf("%s: outside all landmarks: %q", page, texts)
+	}
 	if n := evalJS[int](b, "document.querySelectorAll('h1').length"); n != 1 {
 		b.T.Errorf("%s: %d headings of the first order", page, n)
 	}
@@ -74,6 +77,22 @@ func (b browserTab) checkAccessibility(page string) {
 		b.T.Errorf("%s: %d rows without a header", page, bare)
 	}
 }
+
+// jsOutsideLandmarks evaluates to the visible texts that no landmark contains, like axe-core's rule "region".
+const jsOutsideLandmarks = `[...document.body.children].filter((e) => !e.matches(".skip, header, main, footer, section[aria-label]")).map((e) => e.innerText.trim()).filter(Boolean)`
+
+// jsCrowdedTargets evaluates to the controls that are smaller than 24 by 24 pixels and too close to
+// another, like axe-core's rule "target-size". Links within a sentence are exempt.
+const jsCrowdedTargets = `(() => {
+	const all = [...document.querySelectorAll("a:not(.skip, [tabindex]), button, input, select")].filter((e) => e.checkVisibility()).map((e) => {
+		const box = e.getBoundingClientRect();
+		return { e, box, x: box.x + box.width / 2, y: box.y + box.height / 2, small: Math.min(box.width, box.height) < 23.95 };
+	});
+	const inSentence = ({ e }) => getComputedStyle(e).display === "inline" && e.parentElement.matches("p");
+	const gap = ({ x, y }, { box }) => Math.hypot(Math.max(box.left - x, 0, x - box.right), Math.max(box.top - y, 0, y - box.bottom));
+	const crowds = (a, b) => a !== b && (gap(a, b) < 11.95 || b.small && Math.hypot(a.x - b.x, a.y - b.y) < 23.95);
+	return all.filter((a) => a.small && !inSentence(a) && all.some((b) => crowds(a, b))).map(({ e }) => e.innerText);
+})()`
 
 // The sorted column has aria-sort, and clicking its header reverses the order.
 func TestSortState(t *testing.T) {

@@ -170,7 +170,7 @@ func formatRate(v float64) string  { return formatInt(int(v)) + "/s" }
 func formatSeconds(v float64) string { return formatDuration(time.Duration(v * float64(time.Second))) }
 
 // overviewCharts returns the charts of the overview page.
-func overviewCharts(samples []node.Sample) []chart {
+func overviewCharts(samples []node.Sample, hasPeers bool) []chart {
 	count := func(name string, value func(*node.Sample) float64) chartSeries { return chartSeries{name, value} }
 	seconds := func(name string, value func(*node.Sample) time.Duration) chartSeries {
 		return chartSeries{name, func(s *node.Sample) float64 { return value(s).Seconds() }}
@@ -179,7 +179,7 @@ func overviewCharts(samples []node.Sample) []chart {
 	rates, times := chartKind{format: formatRate, measured: active}, chartKind{format: formatSeconds, measured: active, log: true}
 	waits := chartKind{format: formatSeconds, measured: func(s *node.Sample) bool { return active(s) && s.Grants > 0 }, log: true}
 	counts := chartKind{format: formatCount, measured: func(s *node.Sample) bool { return s.Role != node.Joining }}
-	return []chart{
+	charts := []chart{
 		newChart("rates", "Grants and releases", samples, rates,
 			count("grants", func(s *node.Sample) float64 { return float64(s.Grants) }),
 			count("releases", func(s *node.Sample) float64 { return float64(s.Releases) })),
@@ -189,7 +189,10 @@ func overviewCharts(samples []node.Sample) []chart {
 		newChart("waits", "Wait before a grant", samples, waits,
 			seconds("p50", func(s *node.Sample) time.Duration { return s.WaitP50 }),
 			seconds("p99", func(s *node.Sample) time.Duration { return s.WaitP99 })),
-		newChart("lag", "Replication lag", samples, times,
-			seconds("slowest live peer", func(s *node.Sample) time.Duration { return s.Lag })),
 	}
+	if !hasPeers {
+		return charts
+	}
+	return append(charts, newChart("lag", "Replication lag", samples, times,
+		seconds("slowest live peer", func(s *node.Sample) time.Duration { return s.Lag })))
 }

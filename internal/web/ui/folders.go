@@ -1,16 +1,22 @@
 package ui
 
 import (
+	"strings"
+
 	"holdfast/internal/locks"
 	"holdfast/internal/web/order"
 )
 
-const foldersPerPage = 24
+const (
+	foldersPerPage  = 24
+	foldersExamined = 10_000 // for one page; limits the memory of a request
+)
 
 // folderList is the part of the keys page that browses by prefix.
 type folderList struct {
 	RootURL           string       // "" at the root
 	Path              []folderLink // from the root to the current prefix
+	Shared            string       // what all keys have between Path and the names of Children
 	Children          []folderLink
 	FirstURL, NextURL string // other pages of Children; "" if there are none
 }
@@ -22,31 +28,39 @@ type folderLink struct {
 
 // newFolderList describes the folders that q has counted. Its links keep the other filters.
 func newFolderList(q *keysQuery) (l folderList) {
-	urlOf := func(prefix string) string {
-		if q.Contains != "" {
-			return q.urlWith("prefix", prefix)
-		}
-		return q.urlWith("prefix", prefix, "q", "")
-	}
 	if q.Prefix != "" {
-		l.RootURL = urlOf("")
+		l.RootURL = q.folderURL("")
 	}
-	nameStart := 0
-	for i, c := range []byte(q.Prefix[:min(len(q.Prefix), locks.MaxKeyLength)]) {
-		if order.IsSeparator(c) {
-			l.Path = append(l.Path, folderLink{Name: q.Prefix[nameStart : i+1], URL: urlOf(q.Prefix[:i+1])})
-			nameStart = i + 1
+	prefix, nameStart := q.Prefix[:min(len(q.Prefix), locks.MaxKeyLength)], 0
+	for end := 1; end <= len(prefix); end++ {
+		if order.IsSeparator(prefix[end-1]) && (end == len(prefix) || !order.IsSeparator(prefix[end])) { // "https://" is one step
+			l.Path = append(l.Path, folderLink{Name: prefix[nameStart:end], URL: q.folderURL(prefix[:end])})
+			nameStart = end
 		}
 	}
-	page := q.Folders.Page
+	page, next := q.Folders.Page()
+	parent := q.Folders.Parent.Prefix
+	if len(page) > 0 {
+		l.Shared = parent[nameStart:]
+	}
 	for _, f := range page {
-		l.Children = append(l.Children, folderLink{f.Prefix[nameStart:], urlOf(f.Prefix), f.Keys, f.Waiters})
+		l.Children = append(l.Children, folderLink{f.Prefix[len(parent):], q.folderURL(f.Prefix), f.Keys, f.Waiters})
 	}
 	if q.Folders.After != "" {
 		l.FirstURL = q.urlWith()
 	}
-	if q.Folders.More {
-		l.NextURL = q.urlWith("folders_after", page[len(page)-1].Prefix)
+	if next != "" {
+		l.NextURL = q.urlWith("folders_after", next)
 	}
 	return l
+}
+
+// folderURL returns the URL of this list in another folder. Above the folder in which a pattern
+// starts, only the rest of the pattern applies.
+func (q *keysQuery) folderURL(prefix string) string {
+	pattern := q.Pattern
+	if head, _, _ := strings.Cut(pattern, "*"); len(prefix) < len(head) {
+		pattern = pattern[len(head):]
+	}
+	return q.urlWith("prefix", prefix, "q", pattern)
 }

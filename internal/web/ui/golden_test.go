@@ -74,8 +74,8 @@ func TestGolden(t *testing.T) {
 		}()),
 		"text":        untrustedText(splitInvisible(hostileText)),
 		"tile":        tileView(tile{"Held", "1,234", "on 99 keys", "/ui/locks?state=held"}),
-		"chart":       chartView(overviewCharts([]node.Sample{{At: testNow, Role: node.Standby}, {At: testNow.Add(time.Second), Role: node.Active, Grants: 3}})[0]),
-		"empty-chart": chartView(overviewCharts(nil)[0]),
+		"chart":       chartView(overviewCharts([]node.Sample{{At: testNow, Role: node.Standby}, {At: testNow.Add(time.Second), Role: node.Active, Grants: 3}}, true)[0]),
+		"empty-chart": chartView(overviewCharts(nil, true)[0]),
 		"nodes": nodesTable(nodeRows([]node.Member{
 			{Rank: 0, Name: "n1", Self: true, Alive: true, Role: node.Active, Synced: true, Epoch: 8, Seq: 1200, Since: testNow.Add(-time.Hour), Reason: "hand-off, take-back"},
 			{Rank: 1, Name: "n2", Refused: "another secret", HTTP: []string{"http://10.0.0.2:7621"}},

@@ -36,7 +36,7 @@ type keysPage struct {
 
 // keysFilter holds the values of the filter form.
 type keysFilter struct {
-	Text       string // a key prefix, or *substring
+	Text       string // a key prefix, or a pattern with asterisks
 	State      string
 	Owner      string
 	MinWaiters string
@@ -101,13 +101,8 @@ func parseKeysQuery(v url.Values, isOperator bool) *keysQuery {
 	if owner := v.Get("owner"); owner != "" {
 		q.Owner = &owner
 	}
-	q.Folders = &order.Folders{After: v.Get("folders_after"), Size: foldersPerPage}
-	q.Prefix = v.Get("prefix") // unlike q, it may begin with an asterisk
-	if text := v.Get("q"); strings.HasPrefix(text, "*") {
-		q.Contains = strings.TrimSuffix(text[1:], "*")
-	} else if text != "" {
-		q.Prefix = strings.TrimSuffix(text, "*")
-	}
+	q.Folders = &order.Folders{After: v.Get("folders_after"), Size: foldersPerPage, Window: foldersExamined}
+	q.Prefix, q.Pattern = parseSearch(v.Get("prefix"), v.Get("q"))
 	if text := v.Get("before"); text == "end" {
 		q.Backward = true
 	} else if from := decodePosition(text); from != nil {
@@ -122,6 +117,19 @@ func parseKeysQuery(v url.Values, isOperator bool) *keysQuery {
 		}
 	}
 	return q
+}
+
+// parseSearch combines a folder, in which an asterisk is an ordinary character, with the text of the
+// Key field. That text replaces the folder, unless it is a pattern that the folder narrows.
+func parseSearch(folder, text string) (prefix, pattern string) {
+	head, tail, _ := strings.Cut(text, "*")
+	if strings.Trim(tail, "*") != "" {
+		pattern = text
+	}
+	if head == "" || (pattern != "" && strings.HasPrefix(folder, head)) {
+		return folder, pattern
+	}
+	return head, pattern
 }
 
 // urlWith returns the URL of this list with the given name-value pairs set. An empty value removes

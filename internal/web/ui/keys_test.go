@@ -29,6 +29,9 @@ func TestKeysFilter(t *testing.T) {
 	for filter, want := range map[string]bool{
 		"": true, "q=deploy": true, "q=deploy*": true, "q=web": false, "q=*web": true, "q=*oy/w*": true, "q=*x*": false,
 		"state=held": true, "state=free": false, "owner=ci": true, "owner=c": false, "min_waiters=2": true, "min_waiters=3": false,
+		"q=deploy/*we*": true, "q=d*/*b": true, "q=dep**web": true, "q=*p*w*": true, "q=deploy/*dep*": false, "q=web*deploy": false, "q=d*w*y": false,
+		"prefix=deploy/&q=*dep*": true, "prefix=deploy/&q=d*web": true, "prefix=deploy/x&q=d*web": false, "prefix=other/&q=deploy": true,
+		"prefix=deploy/x&q=deploy": true, "prefix=d*": false,
 		"q=deploy&owner=ci&state=held&min_waiters=1": true,
 	} {
 		v, _ := url.ParseQuery(filter)

@@ -122,7 +122,7 @@ func TestListsMarkOnlyALostClient(t *testing.T) {
 }
 
 func TestCharts(t *testing.T) {
-	if c := overviewCharts(nil)[0]; c.Empty == "" || c.Summary != "Grants and releases: no data yet." {
+	if c := overviewCharts(nil, true)[0]; c.Empty == "" || c.Summary != "Grants and releases: no data yet." {
 		t.Errorf("of nothing: %+v", c)
 	}
 	at := time.Date(2026, 12, 1, 16, 0, 0, 0, time.UTC)
@@ -130,7 +130,7 @@ func TestCharts(t *testing.T) {
 		{At: at, Role: node.Standby, Held: 5},
 		{At: at.Add(time.Second), Role: node.Active, Held: 5, Grants: 30, Releases: 7},
 		{At: at.Add(2 * time.Second), Role: node.Active, Held: 5, Grants: 12},
-	})
+	}, true)
 	if want := "Grants and releases in the last 3 s: grants 12/s now, at most 30/s; releases 0/s now, at most 7/s."; c[0].Summary != want {
 		t.Errorf("it says %q", c[0].Summary)
 	}
@@ -283,7 +283,7 @@ func TestDeadlockCardCountsTheOwnersItOmits(t *testing.T) {
 }
 
 func TestChartsOmitTheTimeAsAStandby(t *testing.T) {
-	c := overviewCharts([]node.Sample{{Role: node.Joining}, {Role: node.Active, Grants: 1}, {Role: node.Standby}, {Role: node.Active}, {Role: node.Standby}})
+	c := overviewCharts([]node.Sample{{Role: node.Joining}, {Role: node.Active, Grants: 1}, {Role: node.Standby}, {Role: node.Active}, {Role: node.Standby}}, true)
 	if grants := c[0].Lines[0]; grants.Path != "" || grants.Dots != "M150 0h0M450 100h0" || grants.Latest != "–" {
 		t.Errorf("grants: %+v", grants)
 	}
@@ -293,7 +293,7 @@ func TestChartsOmitTheTimeAsAStandby(t *testing.T) {
 }
 
 func TestOneLongWaitDoesNotFlattenTheChart(t *testing.T) {
-	c := overviewCharts([]node.Sample{{Role: node.Active, Grants: 1, WaitP99: 10 * time.Minute}, {Role: node.Active, Grants: 1, WaitP99: 50 * time.Millisecond}})[2]
+	c := overviewCharts([]node.Sample{{Role: node.Active, Grants: 1, WaitP99: 10 * time.Minute}, {Role: node.Active, Grants: 1, WaitP99: 50 * time.Millisecond}}, true)[2]
 	var y int
 	if _, err := fmt.Sscanf(c.Lines[1].Path, "M0 %dL600 %d", new(int), &y); err != nil || y > 80 {
 		t.Errorf("%s: %v", c.Lines[1].Path, err)
@@ -302,11 +302,11 @@ func TestOneLongWaitDoesNotFlattenTheChart(t *testing.T) {
 
 func TestIdleSecondIsAGapInTheWaits(t *testing.T) {
 	idle, immediate := node.Sample{Role: node.Active}, node.Sample{Role: node.Active, Grants: 1}
-	c := overviewCharts([]node.Sample{immediate, immediate, idle, immediate, idle})[2]
+	c := overviewCharts([]node.Sample{immediate, immediate, idle, immediate, idle}, true)[2]
 	if want := (chartLine{Name: "p50", Latest: "–", Path: "M0 100L150 100", Dots: "M450 100h0"}); c.Lines[0] != want {
 		t.Errorf("got %+v, want %+v", c.Lines[0], want)
 	}
-	if c := overviewCharts([]node.Sample{idle})[2]; c.Empty != "no grants" {
+	if c := overviewCharts([]node.Sample{idle}, true)[2]; c.Empty != "no grants" {
 		t.Errorf("an idle node: %+v", c)
 	}
 }

@@ -81,11 +81,12 @@ func (u *UI) serveOverview(w http.ResponseWriter, r *http.Request) {
 	if u.cfg.Samples != nil {
 		samples = u.cfg.Samples()
 	}
-	p := overviewPage{layout: u.newLayout(r, "overview", "Overview"), Charts: overviewCharts(samples)}
+	p := overviewPage{layout: u.newLayout(r, "overview", "Overview")}
 	p.Tiles = append(keyTiles(viewer.countKeys(), top), activityTiles(&st, n.Clients(), samples, p.KeyPrefixes != "")...)
 	p.Tiles = append(p.Tiles, modeTile(st.Quorum, u.cfg.Replication))
 	at := u.cfg.Active()
 	p.Nodes = nodeRows(u.membersForBrowser(r), st.Quorum, at, p.now, n.Frozen())
+	p.Charts = overviewCharts(samples, len(p.Nodes) > 1)
 	p.HeldBack = heldBackNote(st.ClusterVersion)
 	if at.FailbackSuspended {
 		p.PinnedActive = at.Name

@@ -107,6 +107,9 @@ func TestPages(t *testing.T) {
 			for _, text := range evalJS[[]string](b, jsLowContrastTexts) {
 				t.Errorf("%s, %s: too faint: %s", v.name, look.name, text)
 			}
+			if targets := evalJS[[]string](b, jsCrowdedTargets); len(targets) > 0 {
+				t.Errorf("%s, %s: too small to tap: %q", v.name, look.name, targets)
+			}
 			if wide := evalJS[int](b, "document.documentElement.scrollWidth"); wide > int(look.width) {
 				t.Errorf("%s, %s: %d pixels wide", v.name, look.name, wide)
 			}

@@ -55,15 +55,16 @@ func TestPagesShowPools(t *testing.T) {
 func TestFoldersCountOnlyVisibleKeys(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, withLimitedToken)
-	for _, key := range []string{"mine/eu/1", "mine/eu/2", "mine/us:1", "mine/plain", "secret/1"} {
+	for _, key := range []string{"mine/eu/1", "mine/eu/2", "mine/us:1", "mine/us:2", "mine/plain", "secret/1", "secret/2"} {
 		s.hold(key, time.Hour)
 	}
 	s.addWaiters("mine/eu/1", 3, 0)
 	for query, want := range map[string]string{
-		"":                  "mine/ 4 keys · 3 waiters Keys",
-		"prefix=mine/":      "eu/ 2 keys · 3 waiters us: 1 key Keys",
-		"q=mine/u":          "us: 1 key Keys",
-		"prefix=mine/&q=*2": "eu/ 1 key Keys",
+		"":                  "All keys › mine/ eu/ 2 keys · 3 waiters us: 2 keys Keys",
+		"prefix=mine/":      "All keys › mine/ eu/ 2 keys · 3 waiters us: 2 keys Keys",
+		"q=mine/u":          "All keys › mine/ Keys",
+		"prefix=mine/&q=*u": "All keys › mine/ eu/ 2 keys · 3 waiters us: 2 keys Keys",
+		"prefix=mine/&q=*2": "All keys › mine/ Keys",
 		"prefix=mine/eu/":   "All keys › mine/ › eu/",
 	} {
 		if got := s.textOf(t, "/ui/locks?"+query, "Authorization", "Bearer some"); !strings.Contains(got, want) || strings.Contains(got, "secret") {
