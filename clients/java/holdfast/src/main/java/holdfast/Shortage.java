@@ -24,11 +24,11 @@ final class Shortage {
         classes.stream().map(Class::getName).toList().forEach(Shortage::initialize); // and those of streams
     }
 
-    private static void initialize(String name) {
+    static void initialize(String name) {
         try {
             Class.forName(name);
-        } catch (ClassNotFoundException e) {
-            throw new IllegalStateException(e);
+        } catch (ClassNotFoundException ignored) {
+            // A native image finds only registered classes by name. The client works without the preloading.
         }
     }
 
