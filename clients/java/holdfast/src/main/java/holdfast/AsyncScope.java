@@ -1,6 +1,7 @@
 package holdfast;
 
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -79,12 +80,19 @@ final class AsyncScope<T extends @Nullable Object> {
     }
 
     private void finish(Grant grant, @Nullable Throwable releaseError) {
-        if (releaseError != null && (workError == null || Scopes.replaces(releaseError, workError, grant))) {
+        Throwable error = workError == null ? null : ofUnfinishedWork(workError);
+        if (releaseError != null && (error == null || Scopes.replaces(releaseError, error, grant))) {
             result.completeExceptionally(releaseError);
-        } else if (workError != null) {
-            result.completeExceptionally(workError);
+        } else if (error != null) {
+            result.completeExceptionally(error);
         } else {
             result.complete(value);
         }
+    }
+
+    /** It looks into a CompletionException, because the future's caller gets that one's cause. */
+    private static Throwable ofUnfinishedWork(Throwable error) {
+        Throwable thrown = error instanceof CompletionException ? error.getCause() : error;
+        return thrown instanceof HoldfastException failure && failure.isReleaseFailure() ? failure.ofUnfinishedWork() : error;
     }
 }

@@ -39,6 +39,8 @@ final class Block {
         try {
             enter();
             return work.call(hold.grant);
+        } catch (HoldfastException e) {
+            throw e.ofUnfinishedWork();
         } finally {
             exit();
         }

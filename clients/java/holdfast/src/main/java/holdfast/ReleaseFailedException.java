@@ -2,7 +2,7 @@ package holdfast;
 
 /**
  * A release has not been confirmed, or {@link Grant#releaseAfter} cannot promise its delay. The lock was held until the release
- * began, so work under it has run and must not be repeated.
+ * began. From {@code withLock}, it means that the work has run to its end and must not be repeated.
  */
 public final class ReleaseFailedException extends NoActiveException {
     private static final long serialVersionUID = 1;

@@ -159,8 +159,9 @@ class TryWithLockTest extends TryTestBase {
         assertThrows(NotAcquiredException.class, () -> client.tryWithLock(key, grant -> client.tryWithLock(key, MUST_NOT_RUN).get()));
         LockOptions shared = DEFAULTS.shared();
         assertThrows(LockLostException.class, () -> client.tryWithLock(key, shared, grant -> other.withLock(key, shared, inner -> other.close())));
-        assertThrows(ReleaseFailedException.class,
+        NoActiveException outage = assertThrows(NoActiveException.class,
                 () -> client.tryWithLock(key, shared, grant -> relayed.withLock(key, shared, inner -> relay.down())));
+        assertEquals(NoActiveException.class, outage.getClass());
     }
 
     @Test
