@@ -12,12 +12,14 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.Holdfast;
 import holdfast.NoActiveException;
+import holdfast.ServerException;
 import holdfast.testing.Cluster;
 import holdfast.testing.Relay;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.concurrent.Executors;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
@@ -124,14 +126,53 @@ class FaultTest {
             SimpleLock lock = new HoldfastLockProvider(holdfast).lock(config("job", LONG)).orElseThrow();
             relay.refuse("job", code, 5);
             long began = System.nanoTime();
-            Thread.currentThread().interrupt();
             lock = lock.extend(Duration.ofSeconds(3), ZERO).orElseThrow();
-            assertTrue(Thread.interrupted());
             assertTrue(System.nanoTime() - began >= ofMillis(490).toNanos(), "it does not pause between tries");
 
             relay.refuse("job", code, Integer.MAX_VALUE);
             assertTrue(lock.extend(LONG, ZERO).isEmpty());
             assertDoesNotThrow(lock::unlock);
+        }
+    }
+
+    @Test
+    void anInterruptEndsAnExtensionInAnOutageAndKeepsTheLock() throws Exception {
+        try (Cluster cluster = Cluster.single(); Relay relay = new Relay(cluster);
+                Holdfast holdfast = cluster.builder().addresses(relay.address()).build()) {
+            SimpleLock lock = new HoldfastLockProvider(holdfast).lock(config("job", LONG)).orElseThrow();
+            relay.down();
+            FutureTask<Boolean> interrupted = new FutureTask<>(() -> {
+                assertInstanceOf(NoActiveException.class, assertThrows(LockException.class, () -> lock.extend(LONG, ZERO)).getCause());
+                return Thread.interrupted();
+            });
+            Thread job = new Thread(interrupted);
+            job.start();
+            Cluster.await("the attempt", () -> job.getState() == Thread.State.WAITING || job.getState() == Thread.State.TIMED_WAITING);
+            job.interrupt();
+            assertTrue(interrupted.get(25, TimeUnit.SECONDS));
+            relay.up();
+            assertEquals(1, holdfast.holders("job").total());
+            lock.unlock();
+            assertEquals(0, holdfast.holders("job").total());
+        }
+    }
+
+    @Test
+    void anInterruptedThreadMakesOneAttemptToExtend() throws Exception {
+        try (Cluster cluster = Cluster.single(); Relay relay = new Relay(cluster);
+                Holdfast holdfast = cluster.builder().addresses(relay.address()).build()) {
+            SimpleLock lock = new HoldfastLockProvider(holdfast).lock(config("job", LONG)).orElseThrow();
+            relay.refuse("job", 5, 1);
+            Thread.currentThread().interrupt();
+            assertInstanceOf(ServerException.class, assertThrows(LockException.class, () -> lock.extend(LONG, ZERO)).getCause());
+            assertTrue(Thread.currentThread().isInterrupted());
+            SimpleLock extended = lock.extend(LONG, ZERO).orElseThrow();
+            assertTrue(Thread.interrupted());
+
+            cluster.forceRelease("job");
+            Thread.currentThread().interrupt();
+            assertTrue(extended.extend(LONG, ZERO).isEmpty());
+            assertTrue(Thread.interrupted());
         }
     }
 
