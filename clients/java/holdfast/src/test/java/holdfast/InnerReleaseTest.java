@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -16,6 +17,12 @@ import org.junit.jupiter.params.provider.EnumSource;
 /** A release that fails inside the work, and so ends it early. */
 class InnerReleaseTest extends TryTestBase {
     enum Scope { WITH_LOCK, TRY_WITH_LOCK, LEAD, ASYNC_START, ASYNC_JOIN, ASYNC_STAGE }
+
+    /** Closing a client would wait for its releases. */
+    @AfterEach
+    void endOutage() {
+        relay.up();
+    }
 
     @ParameterizedTest
     @EnumSource
