@@ -3,19 +3,26 @@ package holdfast.spring.boot;
 import holdfast.Holdfast;
 import holdfast.HoldfastBuilder;
 import io.micrometer.core.instrument.MeterRegistry;
-import io.micrometer.core.instrument.Metrics;
 import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.config.BeanDefinition;
+import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.ssl.SslBundles;
+import org.springframework.context.ApplicationContext;
+import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
+import org.springframework.context.annotation.ImportRuntimeHints;
 import org.springframework.context.annotation.Lazy;
+import org.springframework.context.annotation.Role;
 import org.springframework.core.env.ConfigurableEnvironment;
 
 /** Provides the client, unless the application has its own, and its metrics if Micrometer is present. */
 @AutoConfiguration
+@ImportRuntimeHints(PropertyHints.class)
 public final class HoldfastAutoConfiguration {
     HoldfastAutoConfiguration() {}
 
@@ -23,21 +30,52 @@ public final class HoldfastAutoConfiguration {
     @Bean
     @Lazy(false)
     @ConditionalOnMissingBean
-    Holdfast holdfast(ConfigurableEnvironment environment, ObjectProvider<SslBundles> bundles, ObjectProvider<HoldfastMetrics> metrics) {
+    Holdfast holdfast(ConfigurableEnvironment environment, ObjectProvider<SslBundles> bundles, ObjectProvider<EventBuffer> events) {
         HoldfastBuilder builder = ClientSettings.builder(environment, bundles);
-        metrics.ifAvailable(meters -> builder.observer(meters::record));
+        events.ifAvailable(buffer -> builder.observer(buffer::record));
         return builder.build();
     }
 
+    @Bean
+    static BeanFactoryPostProcessor holdfastShutdownOrder(ConfigurableApplicationContext context) {
+        return beans -> ShutdownOrder.install(context, beans);
+    }
+
+    /** Spring reads a nested class before the methods above, so the condition does not see the starter's client. */
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnBean(Holdfast.class)
+    static class OwnClient {
+        @Bean
+        IgnoredProperties holdfastIgnoredProperties(ConfigurableEnvironment environment) {
+            return new IgnoredProperties(environment);
+        }
+    }
+
+    /** The role keeps Spring from warning of these beans if the client is created before the post-processors. */
     @Configuration(proxyBeanMethods = false)
     @ConditionalOnClass(MeterRegistry.class)
+    @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
     static class Micrometer {
+        @Bean
+        @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+        MetricsBinder holdfastMetricsBinder(ApplicationContext context) {
+            return new MetricsBinder(context);
+        }
+
         /** Lazy, because meters that no client feeds would claim that no lock is ever lost. */
         @Bean
         @Lazy
         @ConditionalOnMissingBean
-        HoldfastMetrics holdfastMetrics(ObjectProvider<MeterRegistry> registry) {
-            return new HoldfastMetrics(registry.getIfUnique(() -> Metrics.globalRegistry));
+        HoldfastMetrics holdfastMetrics(MetricsBinder binder) {
+            return binder.metrics();
+        }
+
+        /** For the starter's client, which must not fetch the metrics: those of the application would need a registry. */
+        @Bean
+        @Lazy
+        @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+        EventBuffer holdfastEvents(MetricsBinder binder, ObjectProvider<HoldfastMetrics> metrics) {
+            return binder.bufferFor(() -> metrics.getObject()::record);
         }
     }
 }

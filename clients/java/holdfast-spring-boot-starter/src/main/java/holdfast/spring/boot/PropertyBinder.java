@@ -49,6 +49,14 @@ final class PropertyBinder {
         return environment.getProperty("holdfast.key-prefix", "");
     }
 
+    /** Returns whether a property, or an element of it, is set. It does not read the value, which may be invalid. */
+    static boolean isSet(ConfigurableEnvironment environment, String property) {
+        ConfigurationPropertyName name = ConfigurationPropertyName.of(property);
+        ConfigurationPropertyName firstElement = name.append("[0]");
+        return withoutFallbacks(environment).stream()
+                .anyMatch(source -> source.getConfigurationProperty(name) != null || source.getConfigurationProperty(firstElement) != null);
+    }
+
     private static List<ConfigurationPropertySource> withoutFallbacks(ConfigurableEnvironment environment) {
         Set<String> variables = environment.getSystemEnvironment().keySet();
         List<ConfigurationPropertySource> sources = new ArrayList<>();

@@ -41,8 +41,12 @@ abstract class ApplicationTestBase {
 
     /** The properties rank below the variables, as those in a file do. */
     static ConfigurableApplicationContext start(Class<?> source, Map<String, Object> variables, String... properties) {
+        return builder(source, variables, properties).run();
+    }
+
+    static SpringApplicationBuilder builder(Class<?> source, Map<String, Object> variables, String... properties) {
         return new SpringApplicationBuilder(source).environment(environmentWith(variables)).properties(properties)
-                .properties("spring.main.banner-mode=off", "logging.level.root=off").run();
+                .properties("spring.main.banner-mode=off", "logging.level.root=off");
     }
 
     static StandardEnvironment environmentWith(Map<String, Object> variables) {

@@ -1,0 +1,151 @@
+package holdfast.spring.boot;
+
+import static holdfast.testing.Cluster.await;
+import static java.util.concurrent.TimeUnit.SECONDS;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import holdfast.ClosedException;
+import holdfast.Grant;
+import holdfast.Holdfast;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ExecutorService;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.beans.factory.support.BeanDefinitionRegistry;
+import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
+import org.springframework.boot.autoconfigure.task.TaskExecutionAutoConfiguration;
+import org.springframework.context.ApplicationContext;
+import org.springframework.context.ApplicationListener;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.DependsOn;
+import org.springframework.context.annotation.Lazy;
+import org.springframework.context.event.ContextRefreshedEvent;
+import org.springframework.scheduling.concurrent.ThreadPoolExecutorFactoryBean;
+import org.springframework.scheduling.concurrent.ThreadPoolTaskExecutor;
+import org.springframework.scheduling.concurrent.ThreadPoolTaskScheduler;
+
+/** The order in which the client and the executors end. */
+class ShutdownTest extends ApplicationTestBase {
+    private static final String[] AWAIT_TERMINATION =
+        {"spring.task.execution.shutdown.await-termination=true", "spring.task.execution.shutdown.await-termination-period=1m"};
+    private static final List<String> CREATED = new CopyOnWriteArrayList<>();
+
+    @ImportAutoConfiguration({HoldfastAutoConfiguration.class, TaskExecutionAutoConfiguration.class})
+    static class BootsExecutor {
+        @Bean
+        String createdBeforeTheClient(ThreadPoolTaskExecutor executor) {
+            return "";
+        }
+    }
+
+    /** Each application has an executor that is created before the client, and that Spring would therefore destroy after it. */
+    @ImportAutoConfiguration(HoldfastAutoConfiguration.class)
+    static class Scheduler {
+        @Bean
+        Executor executor() {
+            ThreadPoolTaskScheduler scheduler = new ThreadPoolTaskScheduler();
+            scheduler.setWaitForTasksToCompleteOnShutdown(true);
+            scheduler.setAwaitTerminationSeconds(60);
+            return scheduler;
+        }
+
+        @Bean
+        @Lazy
+        Executor unused() {
+            CREATED.add("unused");
+            return Runnable::run;
+        }
+
+        @Bean
+        @DependsOn("holdfast")
+        Executor dependent() {
+            return new ThreadPoolTaskExecutor();
+        }
+    }
+
+    @ImportAutoConfiguration(HoldfastAutoConfiguration.class)
+    static class Factory {
+        @Bean
+        ThreadPoolExecutorFactoryBean executor() {
+            ThreadPoolExecutorFactoryBean factory = new ThreadPoolExecutorFactoryBean();
+            factory.setWaitForTasksToCompleteOnShutdown(true);
+            factory.setAwaitTerminationSeconds(60);
+            return factory;
+        }
+    }
+
+    static class OwnClientThatNeedsTheExecutor extends Factory {
+        @Bean
+        @DependsOn("executor")
+        Holdfast ownClient() {
+            return server.builder().build();
+        }
+    }
+
+    static class FailingStart extends Factory {
+        static CompletableFuture<Boolean> protectedToItsEnd;
+
+        @Bean
+        ApplicationListener<ContextRefreshedEvent> failure() {
+            return event -> {
+                protectedToItsEnd = workUntilShutdown(event.getApplicationContext(), "executor");
+                throw new IllegalStateException("the start fails");
+            };
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(classes = {BootsExecutor.class, Scheduler.class, Factory.class, OwnClientThatNeedsTheExecutor.class})
+    void clientOutlivesTheWorkThatSpringWaitsFor(Class<?> source) throws Exception {
+        Holdfast client;
+        CompletableFuture<Boolean> protectedToItsEnd;
+        try (var application = start(source, AWAIT_TERMINATION)) {
+            client = application.getBean(Holdfast.class);
+            protectedToItsEnd = workUntilShutdown(application, source == BootsExecutor.class ? "applicationTaskExecutor" : "executor");
+        }
+        assertTrue(protectedToItsEnd.get(0, SECONDS));
+        assertThrows(ClosedException.class, () -> client.acquire("closed"));
+        assertEquals(List.of(), CREATED);
+    }
+
+    @Test
+    void clientOutlivesTheWorkOfAFailedStart() throws Exception {
+        assertEquals("the start fails", assertThrows(IllegalStateException.class, () -> start(FailingStart.class)).getMessage());
+        assertTrue(FailingStart.protectedToItsEnd.get(0, SECONDS));
+    }
+
+    @Test
+    void removingAClientFromARunningApplicationLeavesTheExecutors() {
+        try (var application = start(Factory.class)) {
+            Holdfast client = application.getBean(Holdfast.class);
+            ExecutorService executor = application.getBean(ExecutorService.class);
+            ((BeanDefinitionRegistry) application).removeBeanDefinition("holdfast");
+            assertThrows(ClosedException.class, () -> client.acquire("closed"));
+            assertFalse(executor.isShutdown());
+        }
+    }
+
+    /** Holds a lock on the executor until that begins to wait for its tasks. The result is whether the lock has lasted. */
+    private static CompletableFuture<Boolean> workUntilShutdown(ApplicationContext application, String name) {
+        ExecutorService threads = threadsOf(application.getBean(name));
+        Grant grant = application.getBean(Holdfast.class).acquireAsync("work-" + System.nanoTime()).join();
+        return CompletableFuture.supplyAsync(() -> {
+            await("the shutdown", threads::isShutdown);
+            return grant.isHeld();
+        }, threads);
+    }
+
+    private static ExecutorService threadsOf(Object bean) {
+        if (bean instanceof ThreadPoolTaskExecutor executor) {
+            return executor.getThreadPoolExecutor();
+        }
+        return bean instanceof ThreadPoolTaskScheduler scheduler ? scheduler.getScheduledExecutor() : (ExecutorService) bean;
+    }
+}
