@@ -155,6 +155,28 @@
       </properties>
     </profile>
 
+    <!-- For the tests that start a TestServer. -->
+    <profile>
+      <id>server-of-this-checkout</id>
+      <activation>
+        <property>
+          <name>!env.HOLDFASTD</name>
+        </property>
+      </activation>
+      <build>
+        <plugins>
+          <plugin>
+            <artifactId>maven-surefire-plugin</artifactId>
+            <configuration>
+              <environmentVariables>
+                <HOLDFASTD>${project.basedir}/../../../bin/holdfastd</HOLDFASTD>
+              </environmentVariables>
+            </configuration>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+
     <!-- tools/maven.sh builds the released repository with this profile. -->
     <profile>
       <id>release</id>

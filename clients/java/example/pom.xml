@@ -23,6 +23,17 @@
       <artifactId>holdfast-spring-boot-starter</artifactId>
       <version>0.2.4</version>
     </dependency>
+    <dependency>
+      <groupId>holdfast</groupId>
+      <artifactId>holdfast-junit</artifactId>
+      <version>0.2.4</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-starter-test</artifactId>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 
   <build>

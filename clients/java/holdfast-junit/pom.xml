@@ -32,6 +32,13 @@
       <version>5.12.2</version>
       <scope>provided</scope>
     </dependency>
+    <!-- Only for HoldfastTestConfiguration, which the starter's module tests. -->
+    <dependency>
+      <groupId>org.springframework</groupId>
+      <artifactId>spring-context</artifactId>
+      <version>6.2.19</version>
+      <scope>provided</scope>
+    </dependency>
     <dependency>
       <groupId>org.mockito</groupId>
       <artifactId>mockito-core</artifactId>
@@ -45,6 +52,10 @@
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
         <configuration>
+          <!-- The rest of the module must work without Spring. -->
+          <classpathDependencyExcludes>
+            <exclude>org.springframework:*</exclude>
+          </classpathDependencyExcludes>
           <environmentVariables>
             <!-- Settings that the extension must ignore. -->
             <HOLDFAST_TLS>true</HOLDFAST_TLS>
@@ -57,27 +68,4 @@
       </plugin>
     </plugins>
   </build>
-
-  <profiles>
-    <profile>
-      <id>server-of-this-checkout</id>
-      <activation>
-        <property>
-          <name>!env.HOLDFASTD</name>
-        </property>
-      </activation>
-      <build>
-        <plugins>
-          <plugin>
-            <artifactId>maven-surefire-plugin</artifactId>
-            <configuration>
-              <environmentVariables>
-                <HOLDFASTD>${project.basedir}/../../../bin/holdfastd</HOLDFASTD>
-              </environmentVariables>
-            </configuration>
-          </plugin>
-        </plugins>
-      </build>
-    </profile>
-  </profiles>
 </project>

@@ -21,7 +21,9 @@ func TestJavaRelease(t *testing.T) {
 	runJavaTool(t, dir, "tar", "xzf", "maven.tar.gz")
 	repository := filepath.Join(dir, "holdfast-maven")
 	checkMavenRepository(t, repository)
-	jar := filepath.Join(buildJavaExample(t, repository, "clients/java/example", "package"), "target/report.jar")
+	example := buildJavaExample(t, repository, "clients/java/example", "package")
+	checkJUnitReports(t, example)
+	jar := filepath.Join(example, "target/report.jar")
 
 	t.Run("service", func(t *testing.T) {
 		checkJUnitReports(t, buildJavaExample(t, repository, "examples/service/java", "test"))

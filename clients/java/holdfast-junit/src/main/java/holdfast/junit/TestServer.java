@@ -124,16 +124,26 @@ public final class TestServer implements AutoCloseable {
         }
     }
 
-    /** Closes the clients and stops the server. It may be called more than once. */
+    /** Closes the clients and stops the server, without waiting for locks that are still held. It may be called more than once. */
     @Override
     public void close() {
         try {
-            if (process.isRunning()) {
-                process.request("end-outage"); // so that no client waits for its cleanup
-            }
+            allowCleanup();
         } finally {
-            clients.forEach(Holdfast::close);
+            clients.forEach(Holdfast::closeNow);
             process.stop();
+        }
+    }
+
+    /** Treats a client that the program has built like one from {@link #client()}. */
+    void adopt(Holdfast client) {
+        clients.add(client);
+    }
+
+    /** Ends any outage, so that no client waits for its pending releases when it is closed. */
+    void allowCleanup() {
+        if (process.isRunning()) {
+            process.request("end-outage");
         }
     }
 }

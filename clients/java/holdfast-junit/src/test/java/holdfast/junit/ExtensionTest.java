@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTimeout;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.ClosedException;
@@ -30,6 +31,8 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 @ExtendWith(HoldfastExtension.class)
 @Execution(ExecutionMode.CONCURRENT)
@@ -120,6 +123,19 @@ class ExtensionTest {
         CompletableFuture<Void> release = grant.releaseAsync();
         server.close();
         assertDoesNotThrow(() -> release.get());
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void closeDoesNotWaitForALockThatIsLeft(boolean outage, TestServer server) throws Exception {
+        Grant left = client.acquire(KEY, LockOptions.defaults().lease(Duration.ofMinutes(5)).delayClose());
+        server.client().acquireAsync(KEY, LockOptions.defaults().delayClose());
+        server.awaitQueued(KEY, 1);
+        if (outage) {
+            server.startOutage();
+        }
+        assertTimeout(Duration.ofSeconds(20), server::close); // a client's own close waits 30 s
+        assertFalse(left.isHeld());
     }
 
     @Test

@@ -30,6 +30,7 @@ import org.junit.platform.commons.support.ReflectionSupport;
 @Execution(ExecutionMode.CONCURRENT)
 class ReadmeTest {
     private static final Pattern SAMPLE = Pattern.compile("```java\\R(.*?)```", Pattern.DOTALL);
+    private static final String SPRING_TEST = "@SpringBootTest";
     private static final String CLASS_PATH = System.getProperty("java.class.path");
 
     /** The class of each sample, in the order of the page. */
@@ -62,7 +63,7 @@ class ReadmeTest {
 
     @BeforeAll
     static void compile() throws IOException {
-        List<String> samples = SAMPLE.matcher(Files.readString(Path.of("../README.md"))).results().map(match -> match.group(1)).toList();
+        List<String> samples = samples().filter(sample -> !sample.startsWith(SPRING_TEST)).toList();
         assertEquals(CLASSES.size(), samples.size(), "samples");
         List<String> arguments = new ArrayList<>(List.of("-proc:none", "-classpath", CLASS_PATH));
         for (int i = 0; i < samples.size(); i++) {
@@ -156,6 +157,17 @@ class ReadmeTest {
             Class<?> test = loader.loadClass("ReportTest");
             ReflectionSupport.invokeMethod(test.getDeclaredMethod("lostLock", TestServer.class), ReflectionSupport.newInstance(test), server);
         }
+    }
+
+    /** The example's build runs it. */
+    @Test
+    void sampleOfASpringTestIsThatOfTheExample() throws IOException {
+        String example = Files.readString(Path.of("../example/src/test/java/example/ReportJobTest.java"));
+        assertEquals(List.of(example.substring(example.indexOf(SPRING_TEST))), samples().filter(sample -> sample.startsWith(SPRING_TEST)).toList());
+    }
+
+    private static Stream<String> samples() throws IOException {
+        return SAMPLE.matcher(Files.readString(Path.of("../README.md"))).results().map(match -> match.group(1));
     }
 
     private void start(String... options) throws IOException {
