@@ -18,5 +18,8 @@ fun main(args: Array<String>) {
         val options = LockOptions.defaults().holdAtLeast(Duration.ofMinutes(4)).owner(null)
         check(locks.tryWithLock("job", options) { sync(it) }.isDone)
         check(locks.tryCallWithLock("job", options) { it.token() }.isBusy)
+
+        checkBlockingSample(locks)
+        checkCoroutineSample(locks)
     }
 }

@@ -4,13 +4,18 @@
   <groupId>example</groupId>
   <artifactId>kotlin</artifactId>
   <version>1</version>
-  <description>Fetches the Kotlin compiler.</description>
+  <description>Fetches the Kotlin compiler and the coroutines library.</description>
 
   <dependencies>
     <dependency>
       <groupId>org.jetbrains.kotlin</groupId>
       <artifactId>kotlin-compiler-embeddable</artifactId>
       <version>2.4.21</version>
+    </dependency>
+    <dependency>
+      <groupId>org.jetbrains.kotlinx</groupId>
+      <artifactId>kotlinx-coroutines-core-jvm</artifactId>
+      <version>1.11.0</version>
     </dependency>
   </dependencies>
 
