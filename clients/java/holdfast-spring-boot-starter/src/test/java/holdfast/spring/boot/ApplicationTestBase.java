@@ -46,7 +46,8 @@ abstract class ApplicationTestBase {
 
     static SpringApplicationBuilder builder(Class<?> source, Map<String, Object> variables, String... properties) {
         return new SpringApplicationBuilder(source).environment(environmentWith(variables)).properties(properties)
-                .properties("spring.main.banner-mode=off", "logging.level.root=off");
+                .properties("spring.main.banner-mode=off", "logging.level.root=off")
+                .properties("management.metrics.use-global-registry=false"); // which has the meters of applications without a registry
     }
 
     static StandardEnvironment environmentWith(Map<String, Object> variables) {

@@ -27,6 +27,7 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.DependsOn;
 import org.springframework.context.annotation.Lazy;
 import org.springframework.context.event.ContextRefreshedEvent;
+import org.springframework.context.support.DefaultLifecycleProcessor;
 import org.springframework.scheduling.concurrent.ThreadPoolExecutorFactoryBean;
 import org.springframework.scheduling.concurrent.ThreadPoolTaskExecutor;
 import org.springframework.scheduling.concurrent.ThreadPoolTaskScheduler;
@@ -91,6 +92,14 @@ class ShutdownTest extends ApplicationTestBase {
 
     static class FailingStart extends Factory {
         static CompletableFuture<Boolean> protectedToItsEnd;
+
+        /** After a failed start, Spring 7 would first wait for the executor to pause. */
+        @Bean
+        DefaultLifecycleProcessor lifecycleProcessor() {
+            DefaultLifecycleProcessor processor = new DefaultLifecycleProcessor();
+            processor.setTimeoutPerShutdownPhase(0);
+            return processor;
+        }
 
         @Bean
         ApplicationListener<ContextRefreshedEvent> failure() {
