@@ -2,6 +2,7 @@ package holdfast.spring.boot;
 
 import holdfast.Holdfast;
 import java.util.concurrent.Executor;
+import java.util.stream.Stream;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.beans.factory.config.DestructionAwareBeanPostProcessor;
 import org.springframework.beans.factory.support.DefaultListableBeanFactory;
@@ -48,21 +49,23 @@ final class ShutdownOrder implements DestructionAwareBeanPostProcessor, Applicat
     public void postProcessBeforeDestruction(Object client, String clientName) {
         boolean applicationEnds = context.isClosed() || !started;
         if (applicationEnds && beans.containsSingleton(clientName)) {
-            destroyExecutors();
+            // Other clients go first, and each gets here before it closes. An executor would close those that depend on it at once.
+            destroyAll(Holdfast.class);
+            destroyAll(Executor.class, TaskScheduler.class);
         }
     }
 
-    /** It keeps Spring's order, in which the newest bean goes first, and looks only at beans that exist. */
-    private void destroyExecutors() {
+    /** It keeps Spring's order, in which the newest bean goes first. Spring skips a bean whose destruction has begun. */
+    private void destroyAll(Class<?>... types) {
         String[] names = beans.getSingletonNames();
         for (int i = names.length - 1; i >= 0; i--) {
-            if (isExecutor(names[i])) {
+            if (existsAs(names[i], types)) {
                 beans.destroySingleton(names[i]);
             }
         }
     }
 
-    private boolean isExecutor(String name) {
-        return beans.containsSingleton(name) && (beans.isTypeMatch(name, Executor.class) || beans.isTypeMatch(name, TaskScheduler.class));
+    private boolean existsAs(String name, Class<?>... types) {
+        return beans.containsSingleton(name) && Stream.of(types).anyMatch(type -> beans.isTypeMatch(name, type));
     }
 }

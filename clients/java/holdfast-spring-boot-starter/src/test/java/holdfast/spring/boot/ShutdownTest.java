@@ -26,6 +26,7 @@ import org.springframework.context.ApplicationListener;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.DependsOn;
 import org.springframework.context.annotation.Lazy;
+import org.springframework.context.annotation.Primary;
 import org.springframework.context.event.ContextRefreshedEvent;
 import org.springframework.context.support.DefaultLifecycleProcessor;
 import org.springframework.scheduling.concurrent.ThreadPoolExecutorFactoryBean;
@@ -90,6 +91,21 @@ class ShutdownTest extends ApplicationTestBase {
         }
     }
 
+    static class TwoClients extends Factory {
+        @Bean
+        @Primary
+        @DependsOn("executor")
+        Holdfast first() {
+            return server.builder().build();
+        }
+
+        @Bean
+        @DependsOn("executor")
+        Holdfast second() {
+            return server.builder().build();
+        }
+    }
+
     static class FailingStart extends Factory {
         static CompletableFuture<Boolean> protectedToItsEnd;
 
@@ -111,7 +127,7 @@ class ShutdownTest extends ApplicationTestBase {
     }
 
     @ParameterizedTest
-    @ValueSource(classes = {BootsExecutor.class, Scheduler.class, Factory.class, OwnClientThatNeedsTheExecutor.class})
+    @ValueSource(classes = {BootsExecutor.class, Scheduler.class, Factory.class, OwnClientThatNeedsTheExecutor.class, TwoClients.class})
     void clientOutlivesTheWorkThatSpringWaitsFor(Class<?> source) throws Exception {
         Holdfast client;
         CompletableFuture<Boolean> protectedToItsEnd;
