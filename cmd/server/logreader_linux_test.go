@@ -130,6 +130,18 @@ func TestStalledReaderDoesNotHoldUpTheShutdown(t *testing.T) {
 	}
 }
 
+// Queued operator actions get their time even if no audit line waits beside them.
+func TestShutdownWaitsForQueuedActions(t *testing.T) {
+	t.Parallel()
+	d := startPiped(t, "HOLDFAST_STOP_TIMEOUT=1h")
+	d.forceReleases(t, 60)
+	began := time.Now()
+	d.process.Cmd.Process.Signal(syscall.SIGTERM)
+	if code := d.waitForExit(t); code != exitOK || time.Since(began) < 2*time.Second {
+		t.Errorf("exit code %d after %v", code, time.Since(began))
+	}
+}
+
 func TestEveryOperatorActionIsLogged(t *testing.T) {
 	t.Parallel()
 	const token, actions = "correct-horse-battery", 40
