@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"holdfast/internal/httpapi"
+	"holdfast/internal/test/harness"
 )
 
 func TestStatusLeadsWithHealth(t *testing.T) {
@@ -58,6 +59,24 @@ func TestStatusLeadsWithHealth(t *testing.T) {
 			t.Errorf("%s as JSON: %+v, %v", name, status, err)
 		}
 	}
+}
+
+// The health line and the node's own trouble both name the lost quorum.
+func TestStatusNamesALostQuorumOnce(t *testing.T) {
+	t.Parallel()
+	c := harness.NewCluster(t, 3, "HOLDFAST_CLUSTER_MODE=raft")
+	for _, n := range c.Nodes {
+		n.Env = []string{"HOLDFAST_DATA_DIR=" + t.TempDir()}
+	}
+	nodes := startServers(t, c)
+	harness.Poll(t, "three voters", func() bool { return nodes[0].runCLI("member", "can-stop", "n1").code == exitOK })
+	nodes[1].process.Kill()
+	nodes[2].process.Kill()
+	harness.Poll(t, "one mention of the node's trouble", func() bool {
+		troubled := strings.Contains(nodes[0].runCLI("status", "-o", "json").stdout, "n1 does not serve while")
+		out := nodes[0].runCLI("status").stdout
+		return troubled && strings.HasPrefix(out, "No service: there is no quorum") && !strings.Contains(out, "WRONG")
+	})
 }
 
 func TestTopCallsNoNodeActiveWithoutAQuorum(t *testing.T) {

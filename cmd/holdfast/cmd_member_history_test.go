@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"strings"
 	"sync"
 	"testing"
 
 	"holdfast/internal/httpapi"
+	"holdfast/internal/test/harness"
 )
 
 // copyingCluster is n0 (active) and n1 in priority mode, behind one address that forwards.
@@ -79,5 +82,31 @@ func TestCanStopWaitsForTheHistory(t *testing.T) {
 				t.Errorf("%d polls, want %d", got, tt.polls)
 			}
 		})
+	}
+}
+
+// A proxy between the nodes passes their link, but not the history.
+func TestCanStopWarnsOfAFailedCopy(t *testing.T) {
+	t.Parallel()
+	c := harness.NewCluster(t, 2, harness.SlowFailureDetection)
+	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.Nodes[0].HTTPAddr})
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/internal/v1/history" {
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	t.Cleanup(proxy.Close)
+	c.Nodes[0].PeerAddr = proxy.Listener.Addr().String()
+	nodes := startServers(t, c)
+	api := httpapi.New(httpapi.Config{Bases: []*url.URL{{Scheme: "http", Host: nodes[1].httpAddr}}, AuthToken: func() string { return "" }})
+	defer api.Close()
+	harness.Poll(t, "n2 to give up", func() bool {
+		var n2 httpapi.Node
+		return api.Get(t.Context(), "/v1/node", url.Values{"history_copy": {"1"}}, &n2) == nil && n2.HistoryCopy == httpapi.HistoryFailed
+	})
+	if o := nodes[0].runCLI("member", "can-stop", "n1"); o.code != exitOK || !strings.Contains(o.stderr, "n2 has not copied the history") {
+		t.Errorf("want a warning and exit code 0: %+v", o)
 	}
 }

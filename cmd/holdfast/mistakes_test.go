@@ -151,6 +151,17 @@ func TestLockCommandsSayWhyNoNodeServes(t *testing.T) {
 	}
 }
 
+func TestHintForTheURLOfAStandby(t *testing.T) {
+	t.Parallel()
+	nodes := startServers(t, harness.NewCluster(t, 2, harness.SlowFailureDetection))
+	harness.Poll(t, "a standby in sync", func() bool {
+		return strings.Contains(nodes[0].runCLI("status").stdout, "Healthy: all 2 nodes are in sync.\n\nn1 is active")
+	})
+	if o := runCLI(t.Context(), nil, "acquire", "job", "--try", "--addr", "http://"+nodes[1].httpAddr); !strings.Contains(o.stderr, adviceForward) {
+		t.Errorf("%+v", o)
+	}
+}
+
 func TestNextGrantWhenAllHoldersHaveFinished(t *testing.T) {
 	for _, l := range []httpapi.Lock{{Slots: 2}, {Slots: 2, WaitersTotal: 1, Waiters: make([]httpapi.Waiter, 1)}, {Slots: 1, WaitersTotal: 1}} {
 		holder := httpapi.Holder{Finished: true, Shared: l.Slots == 1, Lease: 60}
