@@ -47,3 +47,13 @@ func TestPagesOfFoldersHaveExactCounts(t *testing.T) {
 		}
 	}
 }
+
+func TestNoNextPageAfterAFullWindowIsMerged(t *testing.T) {
+	f := Folders{Size: 2, Window: 2}
+	for _, key := range []string{"app/a/1", "app/b/1", "app/c/1", "other"} {
+		f.add(&locks.KeySummary{Key: []byte(key)})
+	}
+	if page, next := f.Page(); !slices.Equal(page, []Folder{{"app/", 3, 0}}) || next != "" {
+		t.Errorf("the page is %v, and the next starts after %q", page, next)
+	}
+}

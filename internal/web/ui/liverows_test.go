@@ -3,6 +3,8 @@ package ui_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -148,4 +150,33 @@ func TestFocusSurvivesUpdates(t *testing.T) {
 	expectFocusKept(".moved button", func() { s.hold("e", time.Hour) }, `document.querySelector("main").innerText.includes("5 · as of")`)
 	b.Run(browsertest.Press("\r"))
 	b.WaitUntil(`document.querySelectorAll("tbody tr").length === 5`)
+}
+
+// Anyone can compute an operator's row IDs from a guessed token, so no page may give them to a reader.
+func TestReaderGetsNoOperatorRowID(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, func(c *web.Config) {
+		c.Auth = auth.NewGuard([]auth.Token{
+			{Name: "reader", Hash: auth.HashOf([]byte("reader")), Rights: auth.Rights{Scope: auth.Read}},
+			{Name: "operator", Hash: auth.HashOf([]byte("operator")), Rights: auth.Rights{Scope: auth.Operate}},
+		})
+	})
+	s.hold("k", time.Hour)
+	s.holderSession.Do([]locks.Command{{Op: locks.OpRelease, Key: []byte("k"), Token: s.tokensByKey["k"]}})
+	s.acquireAs("holder", "k", 0, 0)
+	s.addWaiters("k", 1, 0)
+	hashedID := regexp.MustCompile(`data-id="[0-9a-f]{16}"`)
+	for _, path := range []string{"/ui/lock?key=k", "/ui/owner?name=holder", "/ui/owner?name=worker-1", "/ui/history"} {
+		_, operatorPage := doRequest(t, s, "GET", path, nil, "X-Holdfast-Auth", "operator")
+		_, readerPage := doRequest(t, s, "GET", path, nil, "X-Holdfast-Auth", "reader")
+		ids := hashedID.FindAllString(readerPage, -1)
+		if len(ids) == 0 {
+			t.Errorf("%s has no rows", path)
+		}
+		for _, id := range ids {
+			if strings.Contains(operatorPage, id) {
+				t.Errorf("%s gives a reader the operator's %s", path, id)
+			}
+		}
+	}
 }

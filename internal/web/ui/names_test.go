@@ -125,3 +125,21 @@ func TestOnlyAClusterHasAReplicationChart(t *testing.T) {
 		}
 	}
 }
+
+func TestFolderAfterManySingleKeysIsReachable(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	for i := range 10_000 {
+		s.hold(fmt.Sprintf("user:%d:lock", i), time.Hour)
+	}
+	s.hold("user:admin:lock", time.Hour)
+	s.hold("user:admin:export", time.Hour)
+	_, body := doRequest(t, s, "GET", "/ui/locks", nil)
+	more := regexp.MustCompile(`href="([^"]*)"[^>]*>More prefixes`).FindStringSubmatch(body)
+	if more == nil || !strings.Contains(body, "10,000 prefixes were examined") {
+		t.Fatal("the page does not say that it left prefixes out, or has no link to them")
+	}
+	if _, folders := s.browse(t, html.UnescapeString(more[1])); !slices.Equal(folders, []string{"/ui/locks?prefix=user%3Aadmin%3A"}) {
+		t.Errorf("the next page has the folders %q", folders)
+	}
+}

@@ -99,3 +99,13 @@ func TestSilentNode(t *testing.T) {
 		}
 	}
 }
+
+// A proxy's own page, such as its sign-in form, is no sign of life from the node.
+func TestProxyPageIsNotAnUpdate(t *testing.T) {
+	t.Parallel()
+	b := openTab(t, newFixture(t, nil))
+	b.Visit("/")
+	b.WaitUntil(jsPageReady + " && " + jsSaysHealthy)
+	evalJS[bool](b, `window.fetch = async () => new Response("<h1>Sign in to the proxy</h1>"), true`)
+	b.WaitUntil(jsSaysStale + " && !" + jsSaysHealthy + " && !" + jsSaysLive)
+}
