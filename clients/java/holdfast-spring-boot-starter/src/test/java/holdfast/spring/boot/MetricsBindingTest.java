@@ -18,8 +18,10 @@ import org.springframework.aop.support.DefaultPointcutAdvisor;
 import org.springframework.aop.support.annotation.AnnotationMatchingPointcut;
 import org.springframework.beans.factory.config.BeanDefinition;
 import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
+import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Role;
+import org.springframework.context.support.GenericApplicationContext;
 
 /** When and where the meters are registered. */
 class MetricsBindingTest extends ApplicationTestBase {
@@ -69,6 +71,17 @@ class MetricsBindingTest extends ApplicationTestBase {
         }
     }
 
+    /** A child context, as of a Feign client, can be refreshed while its parent still creates beans. */
+    static class ChildDuringTheStart extends Plain {
+        @Bean
+        Boolean metersAfterTheChild(ApplicationContext parent, Holdfast holdfast, MeterRegistry registry) {
+            try (var child = new GenericApplicationContext(parent)) {
+                child.refresh();
+            }
+            return !registry.find("holdfast.lock.hold").meters().isEmpty();
+        }
+    }
+
     @ParameterizedTest
     @ValueSource(classes = {WithAdvisor.class, OwnClient.class, OwnMetrics.class, RegistryThatNeedsTheClient.class})
     void earlyClientLeavesTheRegistryAloneAndItsLocksAreCounted(Class<?> source) {
@@ -77,6 +90,14 @@ class MetricsBindingTest extends ApplicationTestBase {
             assertFalse(registry.find("jvm.memory.used").tag("team", "shop").meters().isEmpty());
             await("the hold", () -> registry.get("holdfast.lock.hold").tag("team", "shop").timer().count() > 0);
             assertEquals(1, registry.get("holdfast.lock.wait").tag("outcome", "acquired").timer().count());
+        }
+    }
+
+    @Test
+    void refreshOfAChildContextDoesNotRegisterTheMeters() {
+        try (var application = start(ChildDuringTheStart.class)) {
+            assertFalse(application.getBean("metersAfterTheChild", Boolean.class));
+            assertEquals(1, application.getBean(MeterRegistry.class).find("holdfast.lock.hold").meters().size());
         }
     }
 

@@ -10,6 +10,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import holdfast.ClosedException;
 import holdfast.Grant;
 import holdfast.Holdfast;
+import java.lang.reflect.Proxy;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -18,6 +19,7 @@ import java.util.concurrent.ExecutorService;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.support.BeanDefinitionRegistry;
 import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
 import org.springframework.boot.autoconfigure.task.TaskExecutionAutoConfiguration;
@@ -29,6 +31,7 @@ import org.springframework.context.annotation.Lazy;
 import org.springframework.context.annotation.Primary;
 import org.springframework.context.event.ContextRefreshedEvent;
 import org.springframework.context.support.DefaultLifecycleProcessor;
+import org.springframework.scheduling.TaskScheduler;
 import org.springframework.scheduling.concurrent.ThreadPoolExecutorFactoryBean;
 import org.springframework.scheduling.concurrent.ThreadPoolTaskExecutor;
 import org.springframework.scheduling.concurrent.ThreadPoolTaskScheduler;
@@ -106,6 +109,19 @@ class ShutdownTest extends ApplicationTestBase {
         }
     }
 
+    /** Like a decorator, this scheduler is no executor. It supports only its destruction. */
+    @ImportAutoConfiguration(HoldfastAutoConfiguration.class)
+    static class PureScheduler {
+        Runnable onDestroy = () -> {};
+
+        @Bean
+        TaskScheduler scheduler() {
+            DisposableBean target = () -> onDestroy.run();
+            Class<?>[] types = {TaskScheduler.class, DisposableBean.class};
+            return (TaskScheduler) Proxy.newProxyInstance(getClass().getClassLoader(), types, (proxy, method, args) -> method.invoke(target, args));
+        }
+    }
+
     static class FailingStart extends Factory {
         static CompletableFuture<Boolean> protectedToItsEnd;
 
@@ -138,6 +154,16 @@ class ShutdownTest extends ApplicationTestBase {
         assertTrue(protectedToItsEnd.get(0, SECONDS));
         assertThrows(ClosedException.class, () -> client.acquire("closed"));
         assertEquals(List.of(), CREATED);
+    }
+
+    @Test
+    void clientOutlivesASchedulerThatIsNoExecutor() throws Exception {
+        CompletableFuture<Boolean> heldAtItsEnd = new CompletableFuture<>();
+        try (var application = start(PureScheduler.class)) {
+            Grant grant = application.getBean(Holdfast.class).acquire("scheduled");
+            application.getBean(PureScheduler.class).onDestroy = () -> heldAtItsEnd.complete(grant.isHeld());
+        }
+        assertTrue(heldAtItsEnd.get(0, SECONDS));
     }
 
     @Test
