@@ -21,6 +21,7 @@ const (
 // of skipped ones. Debug lines are not throttled, because debug level must show every grant.
 type throttlingHandler struct {
 	slog.Handler
+	debug  slog.Handler  // does not queue lines for a stalled reader: nothing limits their rate
 	shared *handlerState // shared by all derived handlers
 }
 
@@ -48,7 +49,10 @@ func (s *handlerState) withRoleAndEpoch(r slog.Record) slog.Record {
 }
 
 func (h *throttlingHandler) Handle(ctx context.Context, r slog.Record) error {
-	if r.Level >= slog.LevelInfo && !isRoleChange(r) {
+	if r.Level < slog.LevelInfo {
+		return h.debug.Handle(ctx, h.shared.withRoleAndEpoch(r))
+	}
+	if !isRoleChange(r) {
 		skipped, pass := h.shared.limiter.Allow(r.Level.String()+r.Message, r.Time)
 		if !pass {
 			return nil
@@ -72,11 +76,11 @@ func isRoleChange(r slog.Record) (is bool) {
 }
 
 func (h *throttlingHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return &throttlingHandler{h.Handler.WithAttrs(attrs), h.shared}
+	return &throttlingHandler{h.Handler.WithAttrs(attrs), h.debug.WithAttrs(attrs), h.shared}
 }
 
 func (h *throttlingHandler) WithGroup(name string) slog.Handler {
-	return &throttlingHandler{h.Handler.WithGroup(name), h.shared}
+	return &throttlingHandler{h.Handler.WithGroup(name), h.debug.WithGroup(name), h.shared}
 }
 
 type handlerState struct {

@@ -17,7 +17,7 @@ import (
 // Logger is the root of the daemon's loggers.
 type Logger struct {
 	root   *slog.Logger
-	audit  *slog.Logger // leaves its lines in the backlog instead of dropping them
+	audit  *slog.Logger
 	output *output
 	level  slog.LevelVar
 	shared handlerState
@@ -39,8 +39,9 @@ func New(w io.Writer, format, nodeName string) *Logger {
 		return text.Bytes()
 	})
 	l.shared.limiter = throttle.Limiter{Limit: linesPerWindow, Window: throttleWindow}
-	l.root = slog.New(&throttlingHandler{newLogger(writerFunc(l.output.writeOrDrop)).Handler(), &l.shared})
-	l.audit = newLogger(writerFunc(l.output.writeOrQueue))
+	ordinary, debug := newLogger(writerFunc(l.output.writeOrdinary)), newLogger(writerFunc(l.output.writeDebug))
+	l.root = slog.New(&throttlingHandler{ordinary.Handler(), debug.Handler(), &l.shared})
+	l.audit = newLogger(writerFunc(l.output.writeAudit))
 	return l
 }
 

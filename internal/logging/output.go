@@ -19,6 +19,9 @@ const (
 
 	// maxBacklogBytes limits the lines that wait for the reader, to a few thousand operator actions.
 	maxBacklogBytes = 1 << 20
+
+	// maxOrdinaryBacklogBytes is the part of that which other lines may fill.
+	maxOrdinaryBacklogBytes = 128 << 10
 )
 
 var errStalled = errors.New("the log's reader is stalled")
@@ -56,29 +59,31 @@ func newOutput(dst io.Writer, formatLoss func(lines int) []byte) *output {
 	return o
 }
 
-// writeOrDrop writes a line, or drops it if the reader is stalled. Only the first line of a stall
-// waits.
-func (o *output) writeOrDrop(line []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	deadline := time.Now()
-	if !o.stalled {
-		deadline = deadline.Add(writeTimeout)
-	}
-	if !o.drainLocked(deadline) || !o.awaitWritable(time.Until(deadline)) {
-		o.stalled = true
-		o.lostLines++
-		return 0, errStalled
-	}
-	return o.submitLocked(line)
+// writeDebug writes a line, or drops it if the reader is stalled.
+func (o *output) writeDebug(line []byte) (int, error) { return o.write(line, writeTimeout, 0) }
+
+// writeOrdinary writes a line, or queues it if the reader is stalled.
+func (o *output) writeOrdinary(line []byte) (int, error) {
+	return o.write(line, writeTimeout, maxOrdinaryBacklogBytes)
 }
 
-// writeOrQueue writes a line, or leaves it in the backlog if the reader is stalled. It never waits
-// for the reader.
-func (o *output) writeOrQueue(line []byte) (int, error) {
+// writeAudit is writeOrdinary for a caller that waits with flush, so that it delays no other line.
+func (o *output) writeAudit(line []byte) (int, error) { return o.write(line, 0, maxBacklogBytes) }
+
+// write waits up to timeout for the reader, but only for the first line of a stall. It then queues
+// the line, or drops it if the backlog would exceed limit.
+func (o *output) write(line []byte, timeout time.Duration, limit int) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.backlogBytes+len(line) > maxBacklogBytes {
+	if o.stalled {
+		timeout = 0
+	}
+	deadline := time.Now().Add(timeout)
+	if o.drainLocked(deadline) && o.awaitWritable(time.Until(deadline)) {
+		return o.submitLocked(line)
+	}
+	o.stalled = o.stalled || timeout > 0
+	if o.backlogBytes+len(line) > limit {
 		o.lostLines++
 		return 0, errStalled
 	}

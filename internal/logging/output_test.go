@@ -150,14 +150,56 @@ func TestOnlyTheFirstLineOfAStallWaits(t *testing.T) {
 	})
 }
 
+// The audit log takes every page that a slow reader frees, which must not cost the role changes.
+func TestOrdinaryLinesWaitBesideTheAuditLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, logs := newFakeReader(t)
+		logs.SetLevel("debug")
+		log, write := logs.Component("node"), logs.AuditWriter("audit")
+		for range 10 {
+			r.set(5, nil)
+			for range 10 {
+				write(endedContext(), infoRecord("audited"))
+			}
+			log.Info("role changed", "event", "role")
+			log.Debug("granted")
+		}
+		r.set(1000, nil)
+		logs.Flush(t.Context())
+		if got := r.String(); strings.Count(got, "role changed") != 10 || strings.Count(got, "msg=audited") != 100 || strings.Contains(got, "granted") {
+			t.Errorf("got\n%s", got)
+		}
+	})
+}
+
+func TestOrdinaryLinesLeaveRoomForActions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, logs := newFakeReader(t)
+		long := strings.Repeat("x", 1000)
+		for range 2000 {
+			logs.root.Info(long, "event", "role")
+		}
+		for range 800 {
+			logs.AuditWriter("web")(endedContext(), infoRecord("action"+long))
+		}
+		r.set(10_000, nil)
+		logs.Flush(t.Context())
+		kept := strings.Count(r.String(), "event=role")
+		if actions := strings.Count(r.String(), "msg=action"); actions != 800 || kept < 100 || !strings.Contains(r.String(), fmt.Sprintf("lost=%d\n", 2000-kept)) {
+			t.Errorf("%d actions and %d other lines were kept", actions, kept)
+		}
+	})
+}
+
 // A line that is longer than the pipe's room neither blocks nor gets another line in its middle.
 func TestLongLineIsWrittenInParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, logs := newFakeReader(t)
 		long := strings.Repeat("x", 10_000)
 		r.set(1, nil)
+		logs.SetLevel("debug")
 		logs.root.Info(long)
-		logs.root.Info("dropped")
+		logs.root.Debug("dropped")
 		r.set(100, nil)
 		logs.root.Info("next")
 		lines := strings.Split(r.String(), "\n")
