@@ -42,13 +42,6 @@ const (
 // poolEighths is each pool's share of the memory limit, in eighths.
 var poolEighths = [numPools]int64{Long: 2, Medium: 1, Abnormal: 1, Ungranted: 1, Contended: 1, Short: 1, longAbnormal: 1}
 
-func (p poolID) class() Class {
-	if p == longAbnormal {
-		return Abnormal
-	}
-	return Class(p)
-}
-
 func (e packedRecord) pool() poolID {
 	if e.class() == Abnormal && e.waited()+e.held() >= longThreshold {
 		return longAbnormal

@@ -132,3 +132,22 @@ func TestAbnormalRecordsAreScannedNewestFirst(t *testing.T) {
 		}
 	}
 }
+
+// Short expiries do not shorten what a copy claims of long holds, unless an older node has made the export.
+func TestCopyKeepsTheRetentionOfLongHolds(t *testing.T) {
+	s := New(MinBytes, testWallClock, 0)
+	s.Add(batchOf("crashed", crashedJob))
+	addFlood(s, exampleEndings[Abnormal], second)
+	var export bytes.Buffer
+	s.Export(&export, 10*second, WithSlots)
+	const shift, trailerBytes = 100 * second, 8
+	for size, want := range map[int]time.Time{export.Len(): s.Retention()[Long], export.Len() - trailerBytes: s.Retention()[Abnormal]} {
+		copied := New(MinBytes, testWallClock, shift+10*second)
+		if err := copied.Import(bytes.NewReader(export.Bytes()[:size]), shift+10*second); err != nil {
+			t.Fatal(err)
+		}
+		if got := copied.Retention()[Long].Add(-time.Duration(shift)); !got.Equal(want) {
+			t.Errorf("%d bytes: long holds are complete since %v, want %v", size, got, want)
+		}
+	}
+}

@@ -17,8 +17,9 @@ import (
 // queries. So it imports its peers' records.
 //
 // An export is an exportHeader, followed for each class by its packed records, newest first, and an
-// all-zero record header. Times are on the exporter's clock, and the importer shifts them to its
-// own.
+// all-zero record header. Since 0.2.4 it ends with the time since which the pool longAbnormal is
+// complete, which older nodes do not read. Times are on the exporter's clock, and the importer shifts
+// them to its own.
 
 // Format is the version of an export's layout.
 type Format uint64
@@ -41,15 +42,14 @@ var errCorrupt = errors.New("malformed history record")
 
 // Export writes all records for Import.
 func (s *Store) Export(to io.Writer, now locks.Time, format Format) error {
-	header := exportHeader{Format: format, Now: now}
 	since := s.completeSince()
-	since[Abnormal] = max(since[Abnormal], since[longAbnormal])
-	for c := range numClasses {
-		header.Since[c] = now
-		if s.enabled {
-			header.Since[c] = since[c]
+	if !s.enabled {
+		for p := range since {
+			since[p] = now
 		}
 	}
+	header := exportHeader{Format: format, Now: now, Since: [numClasses]locks.Time(since[:])}
+	header.Since[Abnormal] = max(since[Abnormal], since[longAbnormal])
 	w := bufio.NewWriterSize(to, segmentBytes) // keeps its first error for Flush
 	_ = binary.Write(w, littleEndian, header)
 	for c := range numClasses {
@@ -61,6 +61,7 @@ func (s *Store) Export(to io.Writer, now locks.Time, format Format) error {
 		}
 		_, _ = w.Write(make([]byte, headerBytes))
 	}
+	_ = binary.Write(w, littleEndian, since[longAbnormal])
 	return w.Flush()
 }
 
@@ -82,8 +83,10 @@ func (s *Store) Import(from io.Reader, now locks.Time) error {
 			return fmt.Errorf("read %s records: %w", c, err)
 		}
 	}
+	since := append(header.Since[:], header.Since[Abnormal])
+	_ = binary.Read(r, littleEndian, &since[longAbnormal]) // an older node has one pool for the class
 	for p := range numPools {
-		s.replacePool(p, m.rebuildPool(p, header.Since[p.class()]+m.clockShift), m.cutoff)
+		s.replacePool(p, m.rebuildPool(p, since[p]+m.clockShift), m.cutoff)
 	}
 	return nil
 }
