@@ -84,3 +84,17 @@ func TestSelfSignedCertificate(t *testing.T) {
 		t.Errorf("expires at %v, want %v", got, early)
 	}
 }
+
+// A CA is renewed by hand, however short the lifetime of the certificates that it issues.
+func TestShortLivedCertificateDoesNotDelayTheWarningOfItsCA(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		root := certstest.New(t, "root")
+		ending := root.Certify(t, root, certstest.Period{From: -1000 * day, Until: 10 * day})
+		n1 := root.Issue(t, forDays(30), "n1")
+		l := new(logBuffer)
+		mustOpen(t, certs.Files{Cert: n1.Cert, Key: n1.Key, CA: ending.File}, l).WarnOfExpiry(time.Now())
+		if got := l.take(); !strings.Contains(got, "expires soon") {
+			t.Errorf("got %q", got)
+		}
+	})
+}

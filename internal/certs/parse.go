@@ -19,7 +19,7 @@ type parsedFiles struct {
 	cert      *tls.Certificate    // the node's certificate; nil if it has none
 	sent      []*x509.Certificate // cert, followed by any intermediates
 	expires   time.Time           // the earliest expiry in cert's chain, up to its root
-	expiring  string              // the subject of the certificate that expires then
+	expiring  *x509.Certificate   // the certificate that expires then
 	subject   string
 	issuer    string
 	peerCAs   *x509.CertPool // nil means the system's CAs
@@ -54,7 +54,7 @@ func (f *Files) parse(c *fileContents) (m *parsedFiles, err error) {
 	m.cert = &own
 	m.subject, m.issuer = subjectOf(m.sent[0]), m.sent[0].Issuer.String()
 	first := firstToExpire(m.sent, peerCAs, clientCAs)
-	m.expires, m.expiring = first.NotAfter, subjectOf(first)
+	m.expires, m.expiring = first.NotAfter, first
 	if f.Peers && m.clientCAs != nil {
 		if err := m.verifyAsClient(); err != nil && !isOutsideValidity(err) {
 			return nil, &FileError{ClientCA, fmt.Errorf("%s does not accept the node's own certificate (%s), which it shows to its peers: %w", f.ClientCA, f.Cert, err)}

@@ -3,6 +3,7 @@ package certs
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -187,10 +188,11 @@ const (
 	warningInterval  = 24 * time.Hour
 )
 
-// warningPeriod returns how long before expiry to start warning: a fifth of the lifetime of the
-// node's certificate at most, because short-lived certificates are renewed late.
+// warningPeriod returns how long before expiry to start warning: a fifth of the lifetime at most,
+// because short-lived certificates are renewed late. A CA gets no less notice than the node's own.
 func (p *parsedFiles) warningPeriod() time.Duration {
-	return min(maxWarningPeriod, p.sent[0].NotAfter.Sub(p.sent[0].NotBefore)/5)
+	lifetime := func(c *x509.Certificate) time.Duration { return c.NotAfter.Sub(c.NotBefore) }
+	return min(maxWarningPeriod, max(lifetime(p.sent[0]), lifetime(p.expiring))/5)
 }
 
 // WarnOfExpiry logs, once a day, that a certificate of the chain will expire soon or has expired.
@@ -205,8 +207,8 @@ func (r *Reloader) WarnOfExpiry(now time.Time) {
 	}
 	r.lastWarning, r.warnedExpired = now, left <= 0
 	if r.warnedExpired {
-		r.log.Error("the certificate has expired: clients refuse it", "event", "certificate", "file", r.files.Cert, "expired", m.expires.UTC(), "subject", m.expiring)
+		r.log.Error("the certificate has expired: clients refuse it", "event", "certificate", "file", r.files.Cert, "expired", m.expires.UTC(), "subject", subjectOf(m.expiring))
 		return
 	}
-	r.log.Warn("the certificate expires soon: renew it", "event", "certificate", "file", r.files.Cert, "expires", m.expires.UTC(), "subject", m.expiring)
+	r.log.Warn("the certificate expires soon: renew it", "event", "certificate", "file", r.files.Cert, "expires", m.expires.UTC(), "subject", subjectOf(m.expiring))
 }
