@@ -165,3 +165,13 @@ func TestUnprintableCharactersAreEscaped(t *testing.T) {
 		}
 	}
 }
+
+func TestDebugLinesKeepAttributesAndGroups(t *testing.T) {
+	var out bytes.Buffer
+	logs := New(&out, "text", "n1")
+	logs.SetLevel("debug")
+	logs.Component("web").WithGroup("lock").Debug("granted", "key", "k")
+	if want := "level=DEBUG msg=granted node=n1 component=web lock.key=k\n"; !strings.HasSuffix(out.String(), want) {
+		t.Errorf("got %q, want %q", out.String(), want)
+	}
+}

@@ -226,3 +226,16 @@ func TestFailedWritesAreCounted(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+// An audit line does not wait, so it must not use up the wait that a briefly busy reader is given.
+func TestLineAfterAnAuditLineWaitsForABusyReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, logs := newFakeReader(t)
+		time.AfterFunc(writeTimeout/2, func() { r.set(100, nil) })
+		logs.AuditWriter("audit")(endedContext(), infoRecord("audited"))
+		logs.root.Info("stopped")
+		if want := "level=INFO msg=audited node=n1 component=audit\n"; !strings.HasPrefix(r.String(), want) || !strings.Contains(r.String(), "msg=stopped") {
+			t.Errorf("got %q, want both lines in order", r)
+		}
+	})
+}
