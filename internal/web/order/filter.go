@@ -10,7 +10,7 @@ import (
 type Filter struct {
 	Prefix     string
 	Contains   string
-	Pattern    string  // matches the start of a key; an asterisk stands for any text
+	Pattern    string  // matches the start of a key; an asterisk stands for any text; see CutPattern
 	State      string  // "held", "free", or "" = either
 	Owner      *string // owner of any holder; nil: no filter
 	MinWaiters int

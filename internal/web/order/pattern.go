@@ -8,8 +8,8 @@ import (
 // pattern is a parsed Filter.Pattern. Matching never backtracks, and each part consumes at least one
 // byte of the key, so more asterisks do not make it slower.
 type pattern struct {
-	head  []byte   // before the first asterisk
-	parts [][]byte // after each asterisk; none is empty
+	head  []byte   // before the first wildcard
+	parts [][]byte // after each wildcard; none is empty
 }
 
 // parsePattern returns nil for "", which matches all keys.
@@ -17,9 +17,29 @@ func parsePattern(text string) *pattern {
 	if text == "" {
 		return nil
 	}
-	head, tail, _ := strings.Cut(text, "*")
-	return &pattern{[]byte(head), bytes.FieldsFunc([]byte(tail), func(r rune) bool { return r == '*' })}
+	head, rest := CutPattern(text)
+	p := &pattern{head: []byte(head)}
+	for rest != "" {
+		var part string
+		if part, rest = CutPattern(rest[1:]); part != "" {
+			p.parts = append(p.parts, []byte(part))
+		}
+	}
+	return p
 }
+
+// CutPattern returns the literal text with which a pattern starts, and the pattern from its first
+// wildcard on. `\*` is a literal asterisk, and any other backslash stands for itself.
+func CutPattern(text string) (literal, rest string) {
+	end := 0
+	for end < len(text) && (text[end] != '*' || (end > 0 && text[end-1] == '\\')) {
+		end++
+	}
+	return strings.ReplaceAll(text[:end], `\*`, "*"), text[end:]
+}
+
+// QuotePattern returns the pattern that matches the keys that start with literal.
+func QuotePattern(literal string) string { return strings.ReplaceAll(literal, "*", `\*`) }
 
 func (p *pattern) matches(key []byte) bool {
 	rest, found := bytes.CutPrefix(key, p.head)

@@ -1,8 +1,6 @@
 package ui
 
 import (
-	"strings"
-
 	"holdfast/internal/locks"
 	"holdfast/internal/web/order"
 )
@@ -59,8 +57,8 @@ func newFolderList(q *keysQuery) (l folderList) {
 // starts, only the rest of the pattern applies.
 func (q *keysQuery) folderURL(prefix string) string {
 	pattern := q.Pattern
-	if head, _, _ := strings.Cut(pattern, "*"); len(prefix) < len(head) {
-		pattern = pattern[len(head):]
+	if head, rest := order.CutPattern(pattern); len(prefix) < len(head) {
+		pattern = rest
 	}
 	return q.urlWith("prefix", prefix, "q", pattern)
 }

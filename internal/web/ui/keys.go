@@ -122,7 +122,7 @@ func parseKeysQuery(v url.Values, isOperator bool) *keysQuery {
 // parseSearch combines a folder, in which an asterisk is an ordinary character, with the text of the
 // Key field. That text replaces the folder, unless it is a pattern that the folder narrows.
 func parseSearch(folder, text string) (prefix, pattern string) {
-	head, tail, _ := strings.Cut(text, "*")
+	head, tail := order.CutPattern(text)
 	if strings.Trim(tail, "*") != "" {
 		pattern = text
 	}
@@ -182,7 +182,7 @@ func (u *UI) addHolderDetails(row *keyRow, r *locks.Row) {
 func newKeysPage(q *keysQuery, found order.Page, at locks.Time, isOperator bool) keysPage {
 	p := keysPage{
 		Filter: keysFilter{
-			Text: orDefault(q.values.Get("q"), q.Prefix), State: q.State, Owner: q.values.Get("owner"), MinWaiters: q.values.Get("min_waiters"),
+			Text: orDefault(q.values.Get("q"), order.QuotePattern(q.Prefix)), State: q.State, Owner: q.values.Get("owner"), MinWaiters: q.values.Get("min_waiters"),
 			Sort: q.values.Get("sort"), Order: q.values.Get("order"), Size: q.values.Get("size"), Active: !q.Filter.MatchesAll(),
 		},
 		Columns: keyHeaders(q, isOperator), Total: formatInt(found.Total), Range: "none", Folders: newFolderList(q),

@@ -143,3 +143,32 @@ func TestFolderAfterManySingleKeysIsReachable(t *testing.T) {
 		t.Errorf("the next page has the folders %q", folders)
 	}
 }
+
+func TestSearchForALiteralAsterisk(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	for _, key := range []string{`*x`, `a*b/1`, `a*b/2`, `axxb/1`, `c:\*/1`, `c:\dir\1`} {
+		s.hold(key, time.Hour)
+	}
+	expect := func(path, want string) {
+		t.Helper()
+		if keys, _ := s.browse(t, path); strings.Join(keys, " ") != want {
+			t.Errorf("%s lists %q, want %s", path, keys, want)
+		}
+	}
+	search := func(text string) string { return "/ui/locks?q=" + url.QueryEscape(text) }
+	find := func(path, expression string) string {
+		_, body := doRequest(t, s, "GET", path, nil)
+		return html.UnescapeString(regexp.MustCompile(expression).FindStringSubmatch(body)[1])
+	}
+	for text, want := range map[string]string{
+		`a*b/`: `a*b/1 a*b/2 axxb/1`, `a\*b/`: `a*b/1 a*b/2`, `a\*b/*2`: `a*b/2`, `\*`: `*x`,
+		`*\**1`: `a*b/1 c:\*/1`, `c:\dir\`: `c:\dir\1`, `c:\\*`: `c:\*/1`,
+	} {
+		expect(search(text), want)
+	}
+	for folder, want := range map[string]string{`a*b/`: `a*b/1 a*b/2`, `c:\*/`: `c:\*/1`} {
+		expect(search(find("/ui/locks?prefix="+url.QueryEscape(folder), `name="q" value="([^"]*)"`)), want)
+	}
+	expect(find(search(`a\*b/*1`), `href="([^"]*)">All keys`), `a*b/1 axxb/1 c:\*/1 c:\dir\1`)
+}
