@@ -180,3 +180,29 @@ func TestReaderGetsNoOperatorRowID(t *testing.T) {
 		}
 	}
 }
+
+// An update replaces a link that has another target, so that a click never goes somewhere else.
+func TestLinksKeepTheirTargets(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	release := func(key string) {
+		v, _, _ := s.node.View([]byte(key), 1, 0)
+		s.holderSession.Do([]locks.Command{{Op: locks.OpRelease, Key: []byte(key), Token: v.Holders[0].Token}})
+	}
+	for _, key := range []string{"first", "second"} {
+		s.hold(key, time.Hour)
+		s.addWaiters(key, 1, 0)
+		s.acquireAs(key, "pool", 200, 0)
+	}
+	b := openTab(t, s)
+	for _, c := range []struct{ path, link, key string }{{"/", ".tile a[href*='key=']", "first"}, {"/ui/lock?key=pool", ".slot-grid a", "pool"}} {
+		b.Visit(c.path)
+		link := fmt.Sprintf("document.querySelector(%q)", c.link)
+		b.WaitUntil("(window.link = " + link + ")?.getAttribute('href').endsWith('first')")
+		release(c.key)
+		b.WaitUntil(link + ".getAttribute('href').endsWith('second')")
+		if got := evalJS[string](b, "link.getAttribute('href')"); !strings.HasSuffix(got, "first") {
+			t.Errorf("%s: a link now leads to %s", c.path, got)
+		}
+	}
+}
