@@ -2,6 +2,7 @@ package ui
 
 import (
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 
@@ -29,6 +30,12 @@ type forcePage struct {
 	Problem       string // error message; "" if there is none
 	HolderChanged bool   // the requested token no longer holds the key, but another does
 	NoHolder      bool   // the key has no holder
+}
+
+// forceURL returns the URL of the form. The form also posts to it, so that the page of a refusal can
+// be loaded again after signing in.
+func forceURL(key, token string) string {
+	return "/ui/force?" + url.Values{"key": {key}, "token": {token}}.Encode()
 }
 
 // maxClaimsSearched limits how many holders or waiters are searched for the one that a form refers

@@ -279,6 +279,27 @@ func TestRevokedSessionShowsSignIn(t *testing.T) {
 	}
 }
 
+// A form that was refused has a URL that shows it again, so signing in can lead back to it.
+func TestRefusedFormKeepsItsURL(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	s.hold("a&b", time.Hour)
+	s.addWaiters("a&b", 1, 0)
+	b := openTab(t, s)
+	for _, action := range []string{"force", "remove"} {
+		b.Visit("/ui/lock?key=a%26b")
+		form := evalJS[string](b, `document.querySelector("a[href^='/ui/`+action+`']").getAttribute("href")`)
+		b.Visit(form)
+		evalJS[bool](b, `document.querySelector("form.act").noValidate = true`)
+		b.Load(browsertest.Click("button.danger"))
+		b.MustShow("Nothing was changed")
+		if got := evalJS[string](b, "location.pathname + location.search"); got != form {
+			t.Errorf("the refused form is at %s, want %s", got, form)
+		}
+	}
+	b.IgnoreErrors("status of 400")
+}
+
 // During an outage an open page shows that it is reconnecting, and it resumes updating when the
 // node is back.
 func TestPageReconnectsAfterOutage(t *testing.T) {

@@ -158,7 +158,7 @@ func newHolderRow(key string, h *locks.HolderView, now locks.Time, isOperator, c
 		row.Token = formatToken(h.Token)
 	}
 	if canAct {
-		row.ForceURL = "/ui/force?" + url.Values{"key": {key}, "token": {formatToken(h.Token)}}.Encode()
+		row.ForceURL = forceURL(key, formatToken(h.Token))
 	}
 	return row
 }
@@ -185,7 +185,7 @@ func newWaiterRow(key string, w *locks.WaiterView, now locks.Time, isOperator, c
 		row.TimeLeft = formatDuration(w.Wait)
 	}
 	if canAct && !w.Ticket.IsZero() {
-		row.RemoveURL = "/ui/remove?" + url.Values{"key": {key}, "ticket": {hex.EncodeToString(w.Ticket[:])}}.Encode()
+		row.RemoveURL = removeURL(key, hex.EncodeToString(w.Ticket[:]))
 	}
 	return row
 }

@@ -3,6 +3,7 @@ package ui
 import (
 	"encoding/hex"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"holdfast/internal/locks"
@@ -22,6 +23,11 @@ type removePage struct {
 	Reason   string
 	Problem  string
 	NoWaiter bool // the waiter is no longer queued
+}
+
+// removeURL is like forceURL, for the form that removes a waiter.
+func removeURL(key, ticket string) string {
+	return "/ui/remove?" + url.Values{"key": {key}, "ticket": {ticket}}.Encode()
 }
 
 func (u *UI) serveRemoveForm(w http.ResponseWriter, r *http.Request) {
