@@ -6,14 +6,15 @@ import { offer, patchRows, withdraw } from "./rows.js";
 
 const atLeast = 1000; // from one refresh to the next
 const restFor = 4; // times what the last one took: a node with a million keys has other things to do
-const maxRestSeconds = 4; // from a response to the next request, even if nothing is pushed
+const maxQuietSeconds = 4; // without a response or a push, before the node is asked
 const staleAfterSeconds = 7; // without a response to a request
-const requestTimeout = 15000;
+const requestTimeout = 120000;
 
 const pill = document.getElementById("pill");
 const label = document.getElementById("pill-text");
 const pauseButton = document.getElementById("pause");
-const source = pill ? location.href : new URL("../ui/help", import.meta.url); // a page without live updates needs only the health line
+const cheapPage = new URL("../ui/help", import.meta.url);
+const source = pill ? location.href : cheapPage; // a page without live updates needs only the health line
 
 let paused = false;
 let connected = null; // null: not yet known
@@ -25,6 +26,12 @@ let busy = false;
 let again = false;
 let timer = 0;
 let seconds = 0; // since a request began or ended; counted, so that the time for which a tab is suspended is left out
+let quietSeconds = 0; // since a response or a push
+let stalled = false; // nothing came for a while during the current request
+let lastDuration = 0;
+let probing = false;
+let silent = false; // a probe has failed, and nothing has come since
+let request = null; // aborts the request for the page
 
 export function follow() {
 	if (!document.getElementById("health")) return;
@@ -33,7 +40,11 @@ export function follow() {
 	if (!pill) return;
 	pauseButton.hidden = false;
 	pauseButton.addEventListener("click", togglePause);
-	feed(refreshSoon, (state) => {
+	const notified = () => {
+		if (connected) heard();
+		refreshSoon();
+	};
+	feed(notified, (state) => {
 		connected = state === "live";
 		show();
 	});
@@ -43,9 +54,35 @@ export function follow() {
 // tick notices a silent node, whose connections stay open.
 function tick() {
 	seconds++;
+	quietSeconds++;
 	if (busy && seconds >= staleAfterSeconds) answers = false;
-	if (!busy && seconds >= maxRestSeconds) refreshSoon();
+	if (busy && quietSeconds > maxQuietSeconds + 1) stalled = true;
+	if (silent || ((busy || timer) && quietSeconds >= maxQuietSeconds)) probe();
+	if (!busy && seconds >= maxQuietSeconds) refreshSoon();
 	show();
+}
+
+// probe tells a silent node from a slow one, during a request for the page or the rest after it.
+async function probe() {
+	if (probing || paused || document.hidden) return;
+	probing = true;
+	if (await ask(cheapPage, AbortSignal.timeout(1000 * staleAfterSeconds))) heard();
+	else silent = true;
+	probing = false;
+	show();
+}
+
+// heard notes a sign of life. After a silence it starts over: the request in flight may have lost its
+// connection, and the time that it took says nothing about the cost of the page.
+function heard() {
+	quietSeconds = 0;
+	if (!silent) return;
+	silent = answers = false;
+	request?.abort();
+	clearTimeout(timer);
+	timer = 0;
+	startedAt = -Infinity;
+	refreshSoon();
 }
 
 export function togglePause() {
@@ -65,7 +102,7 @@ function refreshSoon() {
 		again = true;
 		return;
 	}
-	const period = Math.max(atLeast, Math.min(restFor * took, took + 1000 * maxRestSeconds));
+	const period = Math.max(atLeast, restFor * took);
 	timer = setTimeout(refresh, Math.max(0, startedAt + period - performance.now()));
 }
 
@@ -75,10 +112,17 @@ async function refresh() {
 	busy = true;
 	connected ??= false;
 	seconds = 0;
-	startedAt = performance.now();
-	const page = await ask();
-	took = performance.now() - startedAt;
+	const began = (startedAt = performance.now());
+	request = new AbortController();
+	const timeout = setTimeout(() => request.abort(), requestTimeout);
+	const page = await ask(source, request.signal);
+	clearTimeout(timeout);
+	const duration = performance.now() - began;
+	took = stalled ? Math.min(duration, lastDuration) : duration; // a single stall earns the node no rest
+	lastDuration = duration;
+	stalled = false;
 	seconds = 0;
+	if (page) quietSeconds = 0;
 	answers = page !== null;
 	if (page && !paused) {
 		apply(page);
@@ -93,9 +137,9 @@ async function refresh() {
 }
 
 // ask returns the page as it is now, null if it can't be had.
-async function ask() {
+async function ask(url, signal) {
 	try {
-		const answer = await fetch(source, { headers: { Accept: "text/html" }, signal: AbortSignal.timeout(requestTimeout) });
+		const answer = await fetch(url, { headers: { Accept: "text/html" }, signal });
 		if (answer.status === 401) location.replace(location.pathname + location.search); // signed out, perhaps in another tab: the form leads back here
 		if (!answer.ok) return null;
 		const page = new DOMParser().parseFromString(await answer.text(), "text/html");
@@ -133,16 +177,17 @@ function applyPart(part, fresh) {
 }
 
 function show() {
-	document.getElementById("stale")?.toggleAttribute("hidden", answers); // a form forwarded to an older node has none
+	const stale = silent || !answers;
+	document.getElementById("stale")?.toggleAttribute("hidden", !stale); // a form forwarded to an older node has none
 	if (!pill) return;
 	if (connected === null && !paused) return; // the page says when it was made
 	const age = Math.round((Date.now() - freshAt) / 1000);
 	let state = "live";
-	let words = age > maxRestSeconds + 1 ? `live · ${age} s old` : "live";
+	let words = age > maxQuietSeconds + 1 ? `live · ${age} s old` : "live";
 	if (paused) {
 		state = "paused";
 		words = `paused · ${age} s old`;
-	} else if (!answers) {
+	} else if (stale) {
 		state = "lost";
 		words = `reconnecting · ${age} s old`;
 	} else if (!connected) {

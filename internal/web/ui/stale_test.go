@@ -1,6 +1,7 @@
 package ui_test
 
 import (
+	"fmt"
 	"net"
 	"sync"
 	"testing"
@@ -44,7 +45,7 @@ func (s *fixture) freeze(t *testing.T) (thaw func()) {
 
 const (
 	jsSaysHealthy = `document.body.innerText.includes("Healthy")`
-	jsSaysStale   = `/Stale data: the last update was at \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC/.test(document.body.innerText)`
+	jsSaysStale   = `/Stale data: .* at \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC/.test(document.body.innerText)`
 	jsSaysLive    = `/\blive\b/.test(document.querySelector("header").innerText)`
 
 	// jsRecordStaleness sets window.wasStale if the page says that even for a moment.
@@ -70,12 +71,20 @@ func TestSilentNode(t *testing.T) {
 	silentTabs := []browserTab{overview, open(silent, withoutPushes), open(silent, withoutUpdates)}
 	idleTabs := []browserTab{background, open(idle, withoutPushes), open(idle, withoutUpdates)}
 	evalJS[bool](background, jsToggleBackground)
+	paused := open(silent, "/ui/locks")
+	evalJS[bool](paused, `document.getElementById("pause").click(), true`)
 
 	thaw, frozenAt := silent.freeze(t), time.Now()
 	for _, b := range silentTabs {
 		b.WaitUntil(jsSaysStale + " && !" + jsSaysHealthy + " && !" + jsSaysLive)
 	}
 	harness.AtMost(t, "noticing the silence", time.Since(frozenAt), 15*time.Second)
+	if evalJS[bool](paused, jsSaysHealthy+" || "+jsSaysLive) {
+		t.Error("a paused page calls a silent node healthy or live")
+	}
+	if history := silentTabs[2]; !evalJS[bool](history, `document.body.innerText.includes("status was last updated at")`) {
+		t.Error("History updates only its status, but the banner does not say what its time refers to")
+	}
 	overview.saveScreenshot("overview-stale")
 	evalJS[bool](overview, `document.getElementById("pause").click(), true`)
 	if evalJS[bool](overview, jsSaysHealthy) {
@@ -108,4 +117,57 @@ func TestProxyPageIsNotAnUpdate(t *testing.T) {
 	b.WaitUntil(jsPageReady + " && " + jsSaysHealthy)
 	evalJS[bool](b, `window.fetch = async () => new Response("<h1>Sign in to the proxy</h1>"), true`)
 	b.WaitUntil(jsSaysStale + " && !" + jsSaysHealthy + " && !" + jsSaysLive)
+}
+
+// jsDelayPage delays requests for the full page by window.delay milliseconds. It records when each
+// began, and counts those that have ended.
+const jsDelayPage = `window.starts = [], window.ended = 0, window.realFetch = fetch, window.fetch = async (url, options) => {
+	if (url !== location.href) return realFetch(url, options);
+	starts.push(performance.now());
+	await new Promise((done) => setTimeout(done, delay));
+	return realFetch(url, options).finally(() => ended++);
+}, true`
+
+// A slow page is applied, and the node then rests for three times as long. Silence during that rest
+// is noticed all the same.
+func TestSlowNode(t *testing.T) {
+	t.Parallel()
+	const jsShowsHolder = `document.querySelector("main").innerText.includes("Held by 1")`
+	open := func(s *fixture, delay time.Duration) browserTab {
+		b := openTab(t, s)
+		b.Visit("/ui/lock?key=k")
+		b.WaitUntil(jsPageReady)
+		evalJS[bool](b, fmt.Sprint("window.delay = ", delay.Milliseconds(), ", ", jsDelayPage))
+		b.WaitUntil("starts.length > 0")
+		return b
+	}
+	slow, silent := newFixture(t, nil), newFixture(t, nil)
+	frozen, verySlow, resting := open(silent, 6*time.Second), open(slow, 16*time.Second), open(slow, 2*time.Second)
+	slow.hold("k", time.Hour)
+
+	frozen.WaitUntil("ended > 0")
+	thaw, frozenAt := silent.freeze(t), time.Now()
+	frozen.WaitUntil(jsSaysStale + " && !" + jsSaysHealthy + " && !" + jsSaysLive)
+	harness.AtMost(t, "noticing the silence", time.Since(frozenAt), 15*time.Second)
+	evalJS[bool](frozen, "delay = 0, true")
+	thaw()
+	frozen.WaitUntil(jsSaysHealthy)
+
+	resting.WaitUntil("starts.length > 1")
+	if period := evalJS[float64](resting, "starts[1] - starts[0]"); period < 7900 {
+		t.Errorf("a page that takes 2 s was requested again after %.0f ms", period)
+	}
+	verySlow.WaitUntil(jsShowsHolder)
+}
+
+// A request whose connection was lost during an outage does not hold up the recovery.
+func TestRecoveryAbandonsAHangingRequest(t *testing.T) {
+	t.Parallel()
+	b := openTab(t, newFixture(t, nil))
+	b.Visit("/ui/history")
+	evalJS[bool](b, `window.realFetch = fetch, window.fetch = (url, { signal }) => {
+		window.fetch = async () => { window.fetch = realFetch; throw new TypeError("no route") };
+		return new Promise((_, fail) => signal.onabort = () => fail(window.abandoned = true));
+	}, true`)
+	b.WaitUntil("window.abandoned && " + jsSaysHealthy)
 }
