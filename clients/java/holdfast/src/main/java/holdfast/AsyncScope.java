@@ -1,7 +1,6 @@
 package holdfast;
 
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -80,7 +79,7 @@ final class AsyncScope<T extends @Nullable Object> {
     }
 
     private void finish(Grant grant, @Nullable Throwable releaseError) {
-        Throwable error = workError == null ? null : ofUnfinishedWork(workError);
+        Throwable error = workError instanceof RuntimeException thrown ? HoldfastException.ofWork(thrown, grant.hold) : workError;
         if (releaseError != null && (error == null || Scopes.replaces(releaseError, error, grant))) {
             result.completeExceptionally(releaseError);
         } else if (error != null) {
@@ -88,11 +87,5 @@ final class AsyncScope<T extends @Nullable Object> {
         } else {
             result.complete(value);
         }
-    }
-
-    /** It looks into a CompletionException, because the future's caller gets that one's cause. */
-    private static Throwable ofUnfinishedWork(Throwable error) {
-        Throwable thrown = error instanceof CompletionException ? error.getCause() : error;
-        return thrown instanceof HoldfastException failure && failure.isReleaseFailure() ? failure.ofUnfinishedWork() : error;
     }
 }

@@ -39,8 +39,8 @@ final class Block {
         try {
             enter();
             return work.call(hold.grant);
-        } catch (HoldfastException e) {
-            throw e.ofUnfinishedWork();
+        } catch (RuntimeException e) {
+            throw HoldfastException.ofWork(e, hold);
         } finally {
             exit();
         }

@@ -67,7 +67,7 @@ final class HoldRelease extends Release {
         if (error instanceof LockLostException) {
             hold.releaseDenied = true;
         }
-        super.fail(error.ofRelease());
+        super.fail(error.ofRelease(hold));
     }
 
     @Override

@@ -1,10 +1,14 @@
 package holdfast;
 
+import java.util.concurrent.CompletionException;
+import org.jspecify.annotations.Nullable;
+
 /** The base of the client's exceptions. No message contains an auth token, a ticket or a fencing token. */
 public abstract class HoldfastException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
     private boolean releaseFailure;
+    private transient @Nullable Hold released; // whose release has failed
 
     HoldfastException(String message) {
         super(message);
@@ -13,30 +17,41 @@ public abstract class HoldfastException extends RuntimeException {
     /**
      * Returns whether only a release has failed. That is so for every {@link ReleaseFailedException}, and if a release was refused
      * or the client was closed during it. It is false for a loss. For an exception from {@code withLock}, true means that its work
-     * has run to its end.
+     * has run to its end, or has itself released the lock.
      */
     public boolean isReleaseFailure() {
         return releaseFailure || this instanceof ReleaseFailedException;
     }
 
-    /** Returns the exception that reports this error of a release. */
-    HoldfastException ofRelease() {
+    /** Returns the exception that reports this error of the hold's release. */
+    HoldfastException ofRelease(Hold hold) {
         HoldfastException error = this instanceof NoActiveException ? new ReleaseFailedException(String.valueOf(getMessage())) : this;
         error.releaseFailure = !(this instanceof LockLostException);
+        error.released = hold;
         return error;
     }
 
     /**
-     * Returns the exception to report if this one has ended the work under a lock. That work is not done, so a release failure
-     * becomes a plain error of its kind. It is not the cause, because frameworks select a handler by the causes too.
+     * Returns the exception to report if {@code thrown} has ended the work under {@code hold}. After the failed release of another
+     * lock that work is not done, so the failure becomes a plain error of its kind, also inside the exception of a {@code join}.
+     * The original is not the cause, because frameworks select a handler by the causes too.
      */
-    HoldfastException ofUnfinishedWork() {
-        if (!isReleaseFailure()) {
-            return this;
+    static RuntimeException ofWork(RuntimeException thrown, Hold hold) {
+        boolean joined = thrown.getClass() == CompletionException.class;
+        Throwable error = joined ? thrown.getCause() : thrown;
+        if (!(error instanceof HoldfastException failure) || !failure.isReleaseFailure() || failure.released == hold) {
+            return thrown;
         }
-        HoldfastException error = ofSameKind("a failed release has ended the work: " + getMessage());
-        error.addSuppressed(this);
-        return error;
+        HoldfastException plain = failure.ofSameKind("a failed release has ended the work: " + failure.getMessage());
+        plain.addSuppressed(failure);
+        if (!joined) {
+            return plain;
+        }
+        CompletionException wrapper = new CompletionException(plain);
+        for (Throwable suppressed : thrown.getSuppressed()) {
+            wrapper.addSuppressed(suppressed);
+        }
+        return wrapper;
     }
 
     private HoldfastException ofSameKind(String message) {

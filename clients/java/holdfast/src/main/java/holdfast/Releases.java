@@ -60,7 +60,7 @@ final class Releases {
         }
         HoldRelease release = new HoldRelease(hold, delay, keepUntil);
         boolean accepted = core.loop.execute(() -> start(release));
-        return accepted ? release.result : CompletableFuture.failedFuture(core.closed(release.name()).ofRelease());
+        return accepted ? release.result : CompletableFuture.failedFuture(core.closed(release.name()).ofRelease(hold));
     }
 
     private void start(HoldRelease release) {

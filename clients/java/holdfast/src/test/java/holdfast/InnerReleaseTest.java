@@ -1,6 +1,7 @@
 package holdfast;
 
 import static java.util.concurrent.CompletableFuture.completedFuture;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
@@ -8,6 +9,8 @@ import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.time.Duration;
+import java.util.concurrent.CompletionException;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -17,6 +20,8 @@ import org.junit.jupiter.params.provider.EnumSource;
 /** A release that fails inside the work, and so ends it early. */
 class InnerReleaseTest extends TryTestBase {
     enum Scope { WITH_LOCK, TRY_WITH_LOCK, LEAD, ASYNC_START, ASYNC_JOIN, ASYNC_STAGE }
+
+    enum OwnRelease { CLOSE, DELAYED, JOINED, STAGE }
 
     /** Closing a client would wait for its releases. */
     @AfterEach
@@ -78,11 +83,51 @@ class InnerReleaseTest extends TryTestBase {
     }
 
     @Test
+    @SuppressWarnings("try")
+    void joinedFailureStaysACompletionException() throws Exception {
+        Exception ofCleanup = new Exception();
+        CompletionException error = assertThrows(CompletionException.class, () -> client.withLock(key, outer -> {
+            try (AutoCloseable cleanup = () -> {
+                throw ofCleanup;
+            }) {
+                relayed.withLockAsync(key + "-inner", inner -> completedFuture(inOutage(inner))).join();
+            }
+        }));
+        assertUnfinished(NoActiveException.class, assertInstanceOf(HoldfastException.class, error.getCause()));
+        assertSame(ofCleanup, error.getSuppressed()[0]);
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void releaseOfTheOwnGrantEndsTheWork(OwnRelease release) {
+        switch (release) {
+            case CLOSE -> assertThrows(ReleaseFailedException.class, () -> relayed.withLock(key, grant -> inOutage(grant).close()));
+            case DELAYED -> assertThrows(ReleaseFailedException.class,
+                    () -> relayed.withLock(key, grant -> inOutage(grant).releaseAfter(Duration.ofSeconds(1))));
+            case JOINED -> assertInstanceOf(ReleaseFailedException.class, assertThrows(CompletionException.class,
+                    () -> relayed.withLock(key, grant -> inOutage(grant).releaseAsync().join())).getCause());
+            default -> assertFails(ReleaseFailedException.class, relayed.withLockAsync(key, grant -> inOutage(grant).releaseAsync()));
+        }
+    }
+
+    @Test
+    void releaseOfTheOwnGrantDoesNotEndTheOuterWork() {
+        NoActiveException error = assertThrows(NoActiveException.class,
+                () -> client.withLock(key, outer -> relayed.withLock(key + "-inner", inner -> inOutage(inner).close())));
+        assertUnfinished(NoActiveException.class, error);
+    }
+
+    @Test
     void otherErrorsPassUnchanged() {
         NoActiveException error = new NoActiveException("of an inner acquire");
         assertSame(error, assertThrows(NoActiveException.class, () -> client.withLock(key, grant -> {
             throw error;
         })));
+    }
+
+    private Grant inOutage(Grant grant) {
+        assertDoesNotThrow(relay::down);
+        return grant;
     }
 
     private static void assertUnfinished(Class<?> type, HoldfastException error) {
