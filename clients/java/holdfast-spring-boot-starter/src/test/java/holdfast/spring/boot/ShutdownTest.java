@@ -5,17 +5,23 @@ import static java.util.concurrent.TimeUnit.SECONDS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTimeout;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.ClosedException;
 import holdfast.Grant;
 import holdfast.Holdfast;
+import holdfast.testing.Cluster;
 import java.lang.reflect.Proxy;
+import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Future;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -29,7 +35,9 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.DependsOn;
 import org.springframework.context.annotation.Lazy;
 import org.springframework.context.annotation.Primary;
+import org.springframework.context.event.ContextClosedEvent;
 import org.springframework.context.event.ContextRefreshedEvent;
+import org.springframework.context.event.EventListener;
 import org.springframework.context.support.DefaultLifecycleProcessor;
 import org.springframework.scheduling.TaskScheduler;
 import org.springframework.scheduling.concurrent.ThreadPoolExecutorFactoryBean;
@@ -122,6 +130,79 @@ class ShutdownTest extends ApplicationTestBase {
         }
     }
 
+    /** Its beans are created in the order of their methods. Each records its end, and whether the client was open then. */
+    @ImportAutoConfiguration(HoldfastAutoConfiguration.class)
+    static class Bystanders {
+        final List<String> ended = new CopyOnWriteArrayList<>();
+        Grant grant;
+
+        @Bean
+        DisposableBean older() {
+            return () -> record("older");
+        }
+
+        @Bean
+        Executor executor() {
+            return new ThreadPoolTaskExecutor() {
+                @Override
+                public void destroy() {
+                    record("executor");
+                    super.destroy();
+                }
+            };
+        }
+
+        @Bean
+        DisposableBean newer() {
+            return () -> record("newer");
+        }
+
+        @Bean
+        DisposableBean newest() {
+            return () -> record("newest");
+        }
+
+        void record(String name) {
+            ended.add(name + (grant.isHeld() ? " before" : " after"));
+        }
+    }
+
+    static class OwnClients {
+        @Bean
+        DisposableBean network(Bystanders bystanders) {
+            return () -> bystanders.record("network");
+        }
+
+        @Bean
+        @DependsOn("network")
+        DisposableBean tunnel(Bystanders bystanders) {
+            return () -> bystanders.record("tunnel");
+        }
+
+        @Bean
+        @DependsOn("executor")
+        Holdfast first() {
+            return server.builder().build();
+        }
+
+        @Bean
+        @Primary
+        @DependsOn({"executor", "tunnel"})
+        Holdfast second() {
+            return server.builder().build();
+        }
+    }
+
+    /** The README's remedy for a task that never ends by itself. */
+    static class InterruptedAtShutdown extends BootsExecutor {
+        final List<Future<?>> tasks = new CopyOnWriteArrayList<>();
+
+        @EventListener(ContextClosedEvent.class)
+        void interrupt() {
+            tasks.forEach(task -> task.cancel(true));
+        }
+    }
+
     static class FailingStart extends Factory {
         static CompletableFuture<Boolean> protectedToItsEnd;
 
@@ -167,6 +248,40 @@ class ShutdownTest extends ApplicationTestBase {
     }
 
     @Test
+    void otherBeansKeepTheirOrder() throws Exception {
+        assertEquals(List.of("newest before", "newer before", "executor before", "older after"), endsOf(Bystanders.class));
+    }
+
+    @Test
+    void ownClientsCloseBeforeTheBeansTheyNeed() throws Exception {
+        assertEquals(List.of("newest before", "newer before", "executor before", "tunnel after", "network after", "older after"),
+                endsOf(Bystanders.class, OwnClients.class));
+    }
+
+    @Test
+    void interruptEndsALeaderAndAWaiter() throws Exception {
+        String key = "leader-" + System.nanoTime();
+        CountDownLatch started = new CountDownLatch(3); // both tasks, and the work of one
+        try (var application = start(InterruptedAtShutdown.class, AWAIT_TERMINATION); Holdfast observer = server.builder().build()) {
+            Holdfast client = application.getBean(Holdfast.class);
+            for (int i = 0; i < 2; i++) {
+                Future<?> task = application.getBean(ThreadPoolTaskExecutor.class).submit(() -> {
+                    started.countDown();
+                    client.lead(key, grant -> {
+                        started.countDown();
+                        Thread.sleep(Long.MAX_VALUE);
+                    });
+                    return null;
+                });
+                application.getBean(InterruptedAtShutdown.class).tasks.add(task);
+            }
+            started.await();
+            assertTimeout(Duration.ofSeconds(30), application::close); // Spring would wait for a minute
+            observer.withLock(key, grant -> { });
+        }
+    }
+
+    @Test
     void clientOutlivesTheWorkOfAFailedStart() throws Exception {
         assertEquals("the start fails", assertThrows(IllegalStateException.class, () -> start(FailingStart.class)).getMessage());
         assertTrue(FailingStart.protectedToItsEnd.get(0, SECONDS));
@@ -180,6 +295,15 @@ class ShutdownTest extends ApplicationTestBase {
             ((BeanDefinitionRegistry) application).removeBeanDefinition("holdfast");
             assertThrows(ClosedException.class, () -> client.acquire("closed"));
             assertFalse(executor.isShutdown());
+        }
+    }
+
+    private static List<String> endsOf(Class<?> source, Class<?>... more) throws InterruptedException {
+        Map<String, Object> variables = Map.of("HOLDFAST_ADDRS", server.address(0), "HOLDFAST_AUTH_TOKEN", Cluster.TOKEN);
+        try (var application = builder(source, variables).sources(more).run()) {
+            Bystanders bystanders = application.getBean(Bystanders.class);
+            bystanders.grant = application.getBean(Holdfast.class).acquire("order-" + System.nanoTime());
+            return bystanders.ended;
         }
     }
 
