@@ -17,13 +17,13 @@ import org.springframework.core.env.MapPropertySource;
 public final class HoldfastTestConfiguration {
     HoldfastTestConfiguration() {}
 
-    @Bean
+    @Bean("holdfast.junit.testServer")
     static TestServer holdfastTestServer() {
         return TestServer.start();
     }
 
     /** A DynamicPropertyRegistrar would be too late for a client that an advisor or a servlet filter needs. */
-    @Bean
+    @Bean("holdfast.junit.testProperties")
     static BeanFactoryPostProcessor holdfastTestProperties(TestServer holdfastTestServer, ConfigurableEnvironment environment) {
         Map<String, Object> properties = Map.of(
                 "holdfast.addresses", holdfastTestServer.address(),
@@ -33,7 +33,7 @@ public final class HoldfastTestConfiguration {
         return beans -> environment.getPropertySources().addFirst(new MapPropertySource("holdfastTestServer", properties));
     }
 
-    @Bean
+    @Bean("holdfast.junit.applicationClients")
     static ApplicationClients holdfastTestClients(TestServer holdfastTestServer) {
         return new ApplicationClients(holdfastTestServer);
     }

@@ -24,6 +24,8 @@ import org.springframework.core.env.ConfigurableEnvironment;
 @AutoConfiguration
 @ImportRuntimeHints(PropertyHints.class)
 public final class HoldfastAutoConfiguration {
+    private static final String INTERNAL = "holdfast.spring.boot."; // keeps bean names apart from the application's
+
     HoldfastAutoConfiguration() {}
 
     /** Never lazy, so that a wrong property stops the start instead of failing each job. */
@@ -36,8 +38,8 @@ public final class HoldfastAutoConfiguration {
         return builder.build();
     }
 
-    @Bean
-    static BeanFactoryPostProcessor holdfastShutdownOrder(ConfigurableApplicationContext context) {
+    @Bean(INTERNAL + "shutdownOrder")
+    static BeanFactoryPostProcessor shutdownOrder(ConfigurableApplicationContext context) {
         return beans -> ShutdownOrder.install(context, beans);
     }
 
@@ -45,9 +47,9 @@ public final class HoldfastAutoConfiguration {
     @Configuration(proxyBeanMethods = false)
     @ConditionalOnBean(Holdfast.class)
     static class OwnClient {
-        @Bean
-        IgnoredProperties holdfastIgnoredProperties(ConfigurableEnvironment environment) {
-            return new IgnoredProperties(environment);
+        @Bean(INTERNAL + "ignoredProperties")
+        IgnoredProperties ignoredProperties(ConfigurableApplicationContext context) {
+            return new IgnoredProperties(context);
         }
     }
 
@@ -56,9 +58,9 @@ public final class HoldfastAutoConfiguration {
     @ConditionalOnClass(MeterRegistry.class)
     @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
     static class Micrometer {
-        @Bean
+        @Bean(INTERNAL + "metricsBinder")
         @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
-        MetricsBinder holdfastMetricsBinder(ApplicationContext context) {
+        MetricsBinder metricsBinder(ApplicationContext context) {
             return new MetricsBinder(context);
         }
 
@@ -71,10 +73,10 @@ public final class HoldfastAutoConfiguration {
         }
 
         /** For the starter's client, which must not fetch the metrics: those of the application would need a registry. */
-        @Bean
+        @Bean(INTERNAL + "events")
         @Lazy
         @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
-        EventBuffer holdfastEvents(MetricsBinder binder, ObjectProvider<HoldfastMetrics> metrics) {
+        EventBuffer events(MetricsBinder binder, ObjectProvider<HoldfastMetrics> metrics) {
             return binder.bufferFor(() -> metrics.getObject()::record);
         }
     }

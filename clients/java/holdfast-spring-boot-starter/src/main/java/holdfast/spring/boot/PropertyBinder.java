@@ -15,6 +15,7 @@ import org.springframework.boot.context.properties.source.ConfigurationPropertyN
 import org.springframework.boot.context.properties.source.ConfigurationPropertySource;
 import org.springframework.boot.context.properties.source.ConfigurationPropertySources;
 import org.springframework.core.env.ConfigurableEnvironment;
+import org.springframework.core.env.PropertySource;
 import org.springframework.core.env.SystemEnvironmentPropertySource;
 
 /**
@@ -49,11 +50,11 @@ final class PropertyBinder {
         return environment.getProperty("holdfast.key-prefix", "");
     }
 
-    /** Returns whether a property, or an element of it, is set. It does not read the value, which may be invalid. */
+    /** Returns whether the user has set a property, or an element of it. It does not read the value, which may be invalid. */
     static boolean isSet(ConfigurableEnvironment environment, String property) {
         ConfigurationPropertyName name = ConfigurationPropertyName.of(property);
         ConfigurationPropertyName firstElement = name.append("[0]");
-        return withoutFallbacks(environment).stream()
+        return withoutFallbacks(environment).stream().filter(source -> !isOfTheTestServer(source))
                 .anyMatch(source -> source.getConfigurationProperty(name) != null || source.getConfigurationProperty(firstElement) != null);
     }
 
@@ -69,6 +70,11 @@ final class PropertyBinder {
     private static boolean isFallback(ConfigurationPropertyName name, Set<String> variables) {
         String variable = FALLBACKS.get(name);
         return variable != null && variables.contains(variable);
+    }
+
+    /** The name is that in HoldfastTestConfiguration, on which the starter does not depend. */
+    private static boolean isOfTheTestServer(ConfigurationPropertySource source) {
+        return source.getUnderlyingSource() instanceof PropertySource<?> properties && properties.getName().equals("holdfastTestServer");
     }
 
     private static boolean isVariables(ConfigurationPropertySource source) {

@@ -19,10 +19,19 @@ import org.springframework.context.annotation.Bean;
 
 /** The warning about properties that have no effect on the application's own client. */
 class IgnoredPropertiesTest extends ApplicationTestBase {
+    private static final String WARNINGS = "logging.level.holdfast.spring.boot.IgnoredProperties=warn";
+
     @ImportAutoConfiguration(HoldfastAutoConfiguration.class)
     static class StartersClient {}
 
     static class OwnClient extends StartersClient {
+        @Bean
+        Holdfast holdfast() {
+            return server.builder().build();
+        }
+    }
+
+    static class WithoutTheStarter {
         @Bean
         Holdfast holdfast() {
             return server.builder().build();
@@ -36,6 +45,7 @@ class IgnoredPropertiesTest extends ApplicationTestBase {
         assertTrue(log.contains("WARN"), log);
         assertEquals(List.of("holdfast.addresses", "holdfast.auth-token", "holdfast.reconnect", "holdfast.ssl.enabled"), namesIn(log));
         assertFalse(log.contains("s3cret"), log);
+        assertTrue(log.contains("unless the application reads them itself"), log);
     }
 
     @Test
@@ -54,16 +64,43 @@ class IgnoredPropertiesTest extends ApplicationTestBase {
         assertEquals("", logOf(StartersClient.class, variables, "holdfast.owner=shop"));
     }
 
+    @Test
+    void isSilentAboutWhatTheTestConfigurationSets() {
+        assertEquals(List.of("holdfast.owner"),
+                namesIn(logOf(TestConfigurationTest.OwnClientFromTheProperty.class, Map.of(), "holdfast.owner=shop")));
+    }
+
+    @Test
+    void childContextWarnsOnlyOfAnOwnClient() {
+        assertEquals("", logOfFamily(StartersClient.class, StartersClient.class));
+        assertEquals(List.of("holdfast.addresses"), namesIn(logOfFamily(StartersClient.class, OwnClient.class)));
+        assertEquals(List.of("holdfast.addresses"), namesIn(logOfFamily(OwnClient.class, StartersClient.class)));
+        assertEquals(List.of("holdfast.addresses"), namesIn(logOfFamily(WithoutTheStarter.class, StartersClient.class)));
+    }
+
     private static List<String> namesIn(String log) {
         return Pattern.compile("holdfast\\.[a-z.-]*[a-z]").matcher(log).results().map(match -> match.group()).sorted().toList();
     }
 
+    private static String logOfFamily(Class<?> parent, Class<?> child) {
+        String addresses = "holdfast.addresses=" + server.address(0);
+        return logOf(() -> {
+            try (var context = builder(parent, Map.of(), addresses, WARNINGS).run()) {
+                builder(child, Map.of(), addresses, WARNINGS).parent(context).run().close();
+            }
+        });
+    }
+
     private static String logOf(Class<?> source, Map<String, Object> variables, String... properties) {
+        return logOf(() -> builder(source, variables, properties).properties(WARNINGS).run().close());
+    }
+
+    private static String logOf(Runnable application) {
         PrintStream console = System.out;
         ByteArrayOutputStream log = new ByteArrayOutputStream();
         System.setOut(new PrintStream(log, true, UTF_8));
         try {
-            builder(source, variables, properties).properties("logging.level.holdfast.spring.boot.IgnoredProperties=warn").run().close();
+            application.run();
         } finally {
             System.setOut(console);
         }

@@ -13,9 +13,11 @@ import holdfast.LockOptions;
 import holdfast.junit.HoldfastTestConfiguration;
 import holdfast.junit.TestServer;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Nested;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -77,6 +79,15 @@ class TestConfigurationTest extends ApplicationTestBase {
                 "holdfast.auth-token-file=missing", "holdfast.ssl.bundle=missing")) {
             TestServer testServer = application.getBean(TestServer.class);
             application.getBean(Holdfast.class).withLock("order", grant -> assertEquals(1, testServer.holders("order").size()));
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(classes = {Tested.class, OwnClientFromTheProperty.class})
+    void internalBeansTakeNoNameThatAnApplicationMayUse(Class<?> source) {
+        try (var application = start(source)) {
+            assertEquals(List.of(), Stream.of(application.getBeanDefinitionNames())
+                    .filter(name -> name.matches("holdfast\\w+") && !name.equals("holdfastMetrics")).toList());
         }
     }
 
