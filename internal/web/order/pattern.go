@@ -29,17 +29,25 @@ func parsePattern(text string) *pattern {
 }
 
 // CutPattern returns the literal text with which a pattern starts, and the pattern from its first
-// wildcard on. `\*` is a literal asterisk, and any other backslash stands for itself.
+// wildcard on. `\*` is a literal asterisk, except at the end, as in `C:\jobs\*`. Any other backslash
+// stands for itself.
 func CutPattern(text string) (literal, rest string) {
+	isEscaped := func(i int) bool { return i > 0 && i < len(text)-1 && text[i-1] == '\\' }
 	end := 0
-	for end < len(text) && (text[end] != '*' || (end > 0 && text[end-1] == '\\')) {
+	for end < len(text) && (text[end] != '*' || isEscaped(end)) {
 		end++
 	}
 	return strings.ReplaceAll(text[:end], `\*`, "*"), text[end:]
 }
 
 // QuotePattern returns the pattern that matches the keys that start with literal.
-func QuotePattern(literal string) string { return strings.ReplaceAll(literal, "*", `\*`) }
+func QuotePattern(literal string) string {
+	quoted := strings.ReplaceAll(literal, "*", `\*`)
+	if strings.HasSuffix(literal, "*") {
+		quoted += "*"
+	}
+	return quoted
+}
 
 func (p *pattern) matches(key []byte) bool {
 	rest, found := bytes.CutPrefix(key, p.head)

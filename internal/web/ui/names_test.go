@@ -162,12 +162,12 @@ func TestSearchForALiteralAsterisk(t *testing.T) {
 		return html.UnescapeString(regexp.MustCompile(expression).FindStringSubmatch(body)[1])
 	}
 	for text, want := range map[string]string{
-		`a*b/`: `a*b/1 a*b/2 axxb/1`, `a\*b/`: `a*b/1 a*b/2`, `a\*b/*2`: `a*b/2`, `\*`: `*x`,
-		`*\**1`: `a*b/1 c:\*/1`, `c:\dir\`: `c:\dir\1`, `c:\\*`: `c:\*/1`,
+		`a*b/`: `a*b/1 a*b/2 axxb/1`, `a\*b/`: `a*b/1 a*b/2`, `a\*b/*2`: `a*b/2`, `\**`: `*x`,
+		`*\**1`: `a*b/1 c:\*/1`, `c:\dir\`: `c:\dir\1`, `c:\\*/`: `c:\*/1`, `c:\dir\*`: `c:\dir\1`, `*\dir\*`: `c:\dir\1`,
 	} {
 		expect(search(text), want)
 	}
-	for folder, want := range map[string]string{`a*b/`: `a*b/1 a*b/2`, `c:\*/`: `c:\*/1`} {
+	for folder, want := range map[string]string{`a*`: `a*b/1 a*b/2`, `a*b/`: `a*b/1 a*b/2`, `c:\*/`: `c:\*/1`} {
 		expect(search(find("/ui/locks?prefix="+url.QueryEscape(folder), `name="q" value="([^"]*)"`)), want)
 	}
 	expect(find(search(`a\*b/*1`), `href="([^"]*)">All keys`), `a*b/1 axxb/1 c:\*/1 c:\dir\1`)
