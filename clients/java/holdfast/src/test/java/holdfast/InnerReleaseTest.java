@@ -111,6 +111,16 @@ class InnerReleaseTest extends TryTestBase {
     }
 
     @Test
+    void releaseOfTheOwnGrantEndsTheWorkOnAClosedClient() {
+        ClosedException error = assertThrows(ClosedException.class, () -> relayed.withLock(key, grant -> {
+            assertThrows(ReleaseFailedException.class, inOutage(grant)::close);
+            relayed.close();
+            grant.close();
+        }));
+        assertTrue(error.isReleaseFailure(), error.toString());
+    }
+
+    @Test
     void releaseOfTheOwnGrantDoesNotEndTheOuterWork() {
         NoActiveException error = assertThrows(NoActiveException.class,
                 () -> client.withLock(key, outer -> relayed.withLock(key + "-inner", inner -> inOutage(inner).close())));
@@ -121,6 +131,16 @@ class InnerReleaseTest extends TryTestBase {
     void otherErrorsPassUnchanged() {
         NoActiveException error = new NoActiveException("of an inner acquire");
         assertSame(error, assertThrows(NoActiveException.class, () -> client.withLock(key, grant -> {
+            throw error;
+        })));
+    }
+
+    @Test
+    void subclassOfCompletionExceptionKeepsItsType() {
+        CompletionException error = new CompletionException(new ReleaseFailedException("of an inner lock")) {
+            private static final long serialVersionUID = 1;
+        };
+        assertSame(error, assertThrows(CompletionException.class, () -> client.withLock(key, grant -> {
             throw error;
         })));
     }

@@ -117,6 +117,21 @@ class ShutdownTest extends ApplicationTestBase {
         }
     }
 
+    static class ClientThatAnotherNeeds extends Factory {
+        @Bean
+        @Primary
+        @DependsOn("executor")
+        Holdfast first() {
+            return server.builder().build();
+        }
+
+        @Bean
+        @DependsOn("first")
+        Holdfast second() {
+            return server.builder().build();
+        }
+    }
+
     /** Like a decorator, this scheduler is no executor. It supports only its destruction. */
     @ImportAutoConfiguration(HoldfastAutoConfiguration.class)
     static class PureScheduler {
@@ -224,7 +239,8 @@ class ShutdownTest extends ApplicationTestBase {
     }
 
     @ParameterizedTest
-    @ValueSource(classes = {BootsExecutor.class, Scheduler.class, Factory.class, OwnClientThatNeedsTheExecutor.class, TwoClients.class})
+    @ValueSource(classes = {BootsExecutor.class, Scheduler.class, Factory.class, OwnClientThatNeedsTheExecutor.class, TwoClients.class,
+        ClientThatAnotherNeeds.class})
     void clientOutlivesTheWorkThatSpringWaitsFor(Class<?> source) throws Exception {
         Holdfast client;
         CompletableFuture<Boolean> protectedToItsEnd;
