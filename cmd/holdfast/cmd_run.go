@@ -12,22 +12,15 @@ import (
 
 	"holdfast/client"
 	"holdfast/cmd/holdfast/internal/child"
-)
-
-// lostPolicy is the value of --on-lost: what happens to the command when its lock is lost.
-type lostPolicy string
-
-const (
-	onLostTerm   lostPolicy = "term"
-	onLostKill   lostPolicy = "kill"
-	onLostIgnore lostPolicy = "ignore"
+	"holdfast/cmd/holdfast/internal/supervise"
+	"holdfast/internal/explain"
 )
 
 // runFlags are the flags of run.
 type runFlags struct {
 	lock            lockFlags
 	moreKeys        []string
-	onLost          lostPolicy
+	onLost          supervise.LostPolicy
 	killAfter       time.Duration
 	killAfterGiven  bool
 	holdAtLeast     time.Duration
@@ -37,8 +30,15 @@ type runFlags struct {
 	onContended     string // a key of contentionSignals; empty = send no signal
 }
 
-// leavesDaemons reports whether the lock is released as soon as the command exits by itself.
-func (f *runFlags) leavesDaemons() bool { return f.releaseOnExit || !child.AwaitsDaemons }
+// superviseOptions returns the options for this system, without the schedule, which depends on the server.
+func (f *runFlags) superviseOptions(key string, quiet bool) supervise.Options {
+	contended := contentionSignals[f.onContended]
+	return supervise.Options{
+		Platform: supervise.Platform{AwaitsDaemons: child.AwaitsDaemons, HasSignals: child.HasSignals},
+		OnLost:   f.onLost, KillAfter: f.killAfter, KillAfterGiven: f.killAfterGiven, MaxHold: f.maxHold, ReleaseOnExit: f.releaseOnExit,
+		OnContended: supervise.Signal(contended), OnContendedName: signalName(contended), Quiet: quiet, Key: key,
+	}
+}
 
 func newRunCmd(a *app) *cobra.Command {
 	var f runFlags
@@ -65,8 +65,8 @@ func newRunCmd(a *app) *cobra.Command {
 func (f *runFlags) register(cmd *cobra.Command) {
 	f.lock.register(cmd, "how long the lock survives without a server; extended after each sixth\n(default the server's, normally 30s)")
 	cmd.Flags().StringArrayVar(&f.moreKeys, "also-key", nil, "hold this `KEY` too; may be repeated")
-	f.onLost = onLostTerm
-	allowed := []string{string(onLostTerm), string(onLostKill), string(onLostIgnore)}
+	f.onLost = supervise.OnLostTerm
+	allowed := []string{string(supervise.OnLostTerm), string(supervise.OnLostKill), string(supervise.OnLostIgnore)}
 	enumFlag{(*string)(&f.onLost), allowed}.register(cmd, "on-lost", "", "what CMD gets when its lock is lost")
 	cmd.Flags().DurationVar(&f.killAfter, "kill-after", 5*time.Second, killAfterUsage)
 	cmd.Flags().DurationVar(&f.holdAtLeast, "hold-at-least", 0, "keep the key held this long after the grant, even if CMD ends sooner;\nimplies --try unless --wait is given")
@@ -92,13 +92,13 @@ func (f *runFlags) validate(cmd *cobra.Command, keys []string) error {
 	}
 	f.killAfterGiven = cmd.Flags().Changed("kill-after")
 	if f.holdAtLeast < 0 || f.holdAtLeast > maxDuration {
-		return usageError(cmd, fmt.Errorf("--hold-at-least: %s; must be 0 to %s", shortDuration(f.holdAtLeast), shortDuration(maxDuration)))
+		return usageError(cmd, fmt.Errorf("--hold-at-least: %s; must be 0 to %s", explain.ShortDuration(f.holdAtLeast), explain.ShortDuration(maxDuration)))
 	}
 	if err := checkAtLeast("max-hold", f.maxHold, 0); err != nil {
 		return usageError(cmd, err)
 	}
 	if f.maxHold > 0 && f.maxHold < f.holdAtLeast {
-		return usageError(cmd, fmt.Errorf("--max-hold %s is less than --hold-at-least %s", shortDuration(f.maxHold), shortDuration(f.holdAtLeast)))
+		return usageError(cmd, fmt.Errorf("--max-hold %s is less than --hold-at-least %s", explain.ShortDuration(f.maxHold), explain.ShortDuration(f.holdAtLeast)))
 	}
 	if f.holdAtLeast > 0 && !cmd.Flags().Changed("wait") {
 		f.lock.try = true // a host that waited for the lock would run the job a second time
@@ -133,9 +133,12 @@ func (a *app) runWithLock(ctx context.Context, f *runFlags, keys, argv []string)
 	if err != nil {
 		return err
 	}
-	r := runner{app: a, flags: f, environ: environ, keys: keys, contentionNotices: make(chan string, 1), extensionNotices: make(chan struct{}, 1)}
+	r := runner{
+		app: a, flags: f, environ: environ, keys: keys, options: f.superviseOptions(keys[0], a.quiet),
+		losses: make(chan error, len(keys)), contentionNotices: make(chan string, 1), extensionNotices: make(chan struct{}, 1),
+	}
 	r.explainer = a.newWaitExplainer(&f.lock)
-	r.lost, r.reportLoss = context.WithCancelCause(context.Background())
+	r.lost, r.reportLoss = context.WithCancel(context.Background())
 	c, err := a.connect(f.lock.owner, client.WithObserver(r.onClientEvent))
 	if err != nil {
 		return err
@@ -154,5 +157,5 @@ func (a *app) runWithLock(ctx context.Context, f *runFlags, keys, argv []string)
 		r.abandon(ctx)
 		return startExitError(err)
 	}
-	return r.finish(ctx, r.supervise())
+	return r.supervise(ctx, supervise.NewJob(&r.options, r.grantedAt))
 }

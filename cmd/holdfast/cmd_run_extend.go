@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"holdfast/client"
+	"holdfast/cmd/holdfast/internal/supervise"
+	"holdfast/internal/explain"
 )
 
 // leaseLimits returns the server's default and maximum lease. If the connection has just closed, it
@@ -24,13 +26,13 @@ func leaseLimits(ctx context.Context, c *client.Client, lock *client.Lock) (defa
 
 // extendBeforeStart extends the lease if the grant arrived so late that an extension is already
 // due. It fails if too little of the lease is left to start the command.
-func extendBeforeStart(ctx context.Context, lock *client.Lock, s leaseSchedule) error {
-	if time.Until(lock.Until()) >= s.extendAtRemaining {
+func extendBeforeStart(ctx context.Context, lock *client.Lock, s supervise.Schedule) error {
+	if time.Until(lock.Until()) >= s.ExtendAtRemaining {
 		return nil
 	}
-	err := lock.Extend(ctx, s.lease)
-	if lock.Err() != nil || (err == nil && s.deadline(lock.Until()).Passed(time.Now())) {
-		return exitWith(exitNotAcquired, fmt.Errorf("%q was granted, but too little of its lease of %s was left to start the command", lock.Key(), shortDuration(s.lease)))
+	err := lock.Extend(ctx, s.Lease)
+	if lock.Err() != nil || (err == nil && s.IsOverdue(time.Now(), lock.Until())) {
+		return exitWith(exitNotAcquired, fmt.Errorf("%q was granted, but too little of its lease of %s was left to start the command", lock.Key(), explain.ShortDuration(s.Lease)))
 	}
 	return err
 }
@@ -53,27 +55,27 @@ type extender struct {
 	done   chan struct{}
 }
 
-func startExtender(lock *client.Lock, s leaseSchedule) *extender {
+func startExtender(lock *client.Lock, s supervise.Schedule) *extender {
 	ctx, cancel := context.WithCancel(lock.Context())
 	e := &extender{cancel: cancel, done: make(chan struct{})}
 	go e.run(ctx, lock, s)
 	return e
 }
 
-func (e *extender) run(ctx context.Context, lock *client.Lock, s leaseSchedule) {
+func (e *extender) run(ctx context.Context, lock *client.Lock, s supervise.Schedule) {
 	defer close(e.done)
 	// The timeout is short so that the client abandons an unresponsive connection in time. It is a
 	// multiple of retryPause, so that errors are retried at the same rate within and across calls.
-	timeout := max(min(s.lease/6, time.Second).Truncate(retryPause), retryPause)
+	timeout := max(min(s.Lease/6, time.Second).Truncate(retryPause), retryPause)
 	for pause := time.Duration(0); ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(max(time.Until(lock.Until())-s.extendAtRemaining, pause)):
+		case <-time.After(max(time.Until(lock.Until())-s.ExtendAtRemaining, pause)):
 		}
 		attemptCtx, cancel := context.WithTimeout(ctx, timeout)
 		pause = 0
-		if lock.Extend(attemptCtx, s.lease) != nil && attemptCtx.Err() == nil { // the server refused the extension
+		if lock.Extend(attemptCtx, s.Lease) != nil && attemptCtx.Err() == nil { // the server refused the extension
 			pause = retryPause
 		}
 		cancel()

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"holdfast/cmd/holdfast/internal/child"
+	"holdfast/cmd/holdfast/internal/supervise"
 )
 
 // leftoverJob is a job whose processes outlive its command. It records what is done to them, and when.
@@ -37,28 +38,27 @@ func (j *leftoverJob) record(action string) {
 // job's actions and run's warnings.
 func superviseLeftovers(t *testing.T, steps string, configure func(*runner)) (actions, warnings string) {
 	synctest.Test(t, func(t *testing.T) {
-		f, c := newKeysFixture(t, onLostTerm)
+		f, c := newKeysFixture(t, supervise.OnLostTerm)
 		if err := f.acquire(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
-		defer f.abandon(t.Context())
 		job := &leftoverJob{fakeJob: fakeJob{exited: make(chan child.Status), gone: make(chan struct{})}, began: time.Now()}
 		signals := make(chan os.Signal)
 		f.process, f.signals = job, signals
 		f.contentionNotices = make(chan string)
 		f.warnings = &warningPrinter{queue: make(chan string, maxQueuedWarnings)}
-		f.flags.killAfter = 10 * time.Second
+		f.options.Quiet, f.options.KillAfter = false, 10*time.Second
 		configure(f.runner)
-		go f.supervise()
+		go f.supervise(t.Context(), supervise.NewJob(&f.options, time.Now()))
 		for step := range strings.SplitSeq(steps, ", ") {
 			switch verb, object, _ := strings.Cut(step, " "); verb {
 			case "signal": // to run
 				signals <- unix.SignalNum(object)
 			case "waiter":
-				f.flags.onContended = object
+				f.options.OnContended = supervise.Signal(contentionSignals[object])
 				f.contentionNotices <- "a"
 			case "loss":
-				f.reportLoss(errors.New("revoked"))
+				f.losses <- errors.New("revoked")
 			case "exit":
 				job.exited <- child.Status{Code: 1, Signal: unix.SignalNum(object), Interrupted: object == "Ctrl-C"}
 			default:
@@ -117,7 +117,7 @@ func TestWhatHappensToLeftoverProcesses(t *testing.T) {
 			if !child.AwaitsDaemons {
 				want = c.macOS
 			}
-			if got, _ := superviseLeftovers(t, c.steps, func(r *runner) { r.flags.releaseOnExit = releaseOnExit }); got != want {
+			if got, _ := superviseLeftovers(t, c.steps, func(r *runner) { r.options.ReleaseOnExit = releaseOnExit }); got != want {
 				t.Errorf("%s (--release-on-exit=%t): %q; want %q", c.steps, releaseOnExit, got, want)
 			}
 		}
@@ -125,7 +125,7 @@ func TestWhatHappensToLeftoverProcesses(t *testing.T) {
 }
 
 func TestMaxHoldLeavesLeftoversToTheDeadline(t *testing.T) {
-	actions, _ := superviseLeftovers(t, "waiter term, exit", func(r *runner) { r.flags.releaseOnExit, r.flags.maxHold = true, 5*time.Second })
+	actions, _ := superviseLeftovers(t, "waiter term, exit", func(r *runner) { r.options.ReleaseOnExit, r.options.MaxHold = true, 5*time.Second })
 	if actions != "" {
 		t.Errorf("a second signal interrupts their cleanup: %s", actions)
 	}
@@ -146,8 +146,9 @@ func TestWarningsAboutLeftoverProcesses(t *testing.T) {
 		{"waiter term, exit", "--release-on-exit", "SIGTERM, because others wait", true},
 	} {
 		_, warnings := superviseLeftovers(t, c.steps, func(r *runner) {
-			r.flags.releaseOnExit = c.flag == "--release-on-exit"
-			r.warnings.quiet = c.flag == "-q"
+			r.options.ReleaseOnExit = c.flag == "--release-on-exit"
+			r.options.Quiet = c.flag == "-q"
+			r.warnings.quiet = r.options.Quiet
 		})
 		if strings.Contains(warnings, c.warning) != c.want {
 			t.Errorf("%+v: %q", c, warnings)

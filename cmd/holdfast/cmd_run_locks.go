@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
 	"holdfast/client"
+	"holdfast/cmd/holdfast/internal/supervise"
 )
 
 // runLock is one of run's locks.
@@ -20,24 +20,21 @@ type runLock struct {
 // runLocks are the locks that run has acquired, including those that it has lost since.
 type runLocks []runLock
 
-// keep extends lock on schedule from now on, and ends r.lost if the lock is lost.
+// keep extends lock on schedule from now on, and reports its end.
 func (r *runner) keep(lock *client.Lock) {
-	r.locks = append(r.locks, runLock{lock, startExtender(lock, r.schedule)})
-	context.AfterFunc(lock.Context(), func() { r.reportLoss(context.Cause(lock.Context())) })
+	r.locks = append(r.locks, runLock{lock, startExtender(lock, r.options.Schedule)})
+	context.AfterFunc(lock.Context(), func() {
+		r.losses <- context.Cause(lock.Context())
+		r.reportLoss()
+	})
 }
 
-// held returns the locks that have not ended.
-func (ls runLocks) held() runLocks {
-	return slices.DeleteFunc(slices.Clone(ls), func(l runLock) bool { return l.Err() != nil })
+func (ls runLocks) leases() (leases supervise.Leases) {
+	for _, l := range ls {
+		leases = append(leases, supervise.Lease{Key: l.Key(), Until: l.Until(), Held: l.Err() == nil})
+	}
+	return leases
 }
-
-// firstToExpire returns the lock whose lease ends first. ls must not be empty.
-func (ls runLocks) firstToExpire() runLock {
-	return slices.MinFunc(ls, func(a, b runLock) int { return a.Until().Compare(b.Until()) })
-}
-
-// until returns the time up to which all leases run. ls must not be empty.
-func (ls runLocks) until() time.Time { return ls.firstToExpire().Until() }
 
 // each calls f for all locks and returns the first error. The calls are concurrent, so that their
 // timeouts do not add up while no server responds.
@@ -78,4 +75,17 @@ func (r *runner) abandon(ctx context.Context) {
 		l.extender.stop()
 		return r.app.releaseLock(ctx, l.Lock)
 	})
+}
+
+// releaseLock releases lock and returns an error if it was no longer held. If no server responds it
+// only warns: the lease will expire, and the command has not failed.
+func (a *app) releaseLock(ctx context.Context, lock *client.Lock) (notHeld error) {
+	err := lock.Release(ctx)
+	switch {
+	case errors.Is(err, client.ErrNotHeld):
+		return err
+	case err != nil:
+		a.warn("%v: the lock ends with its lease, %v from now", err, max(time.Until(lock.Until()), 0).Round(time.Second))
+	}
+	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"holdfast/client"
 	"holdfast/client/holdfasttest"
 	"holdfast/cmd/holdfast/internal/child"
+	"holdfast/cmd/holdfast/internal/supervise"
 )
 
 const shortLease = 6 * time.Second
@@ -25,26 +26,28 @@ type keysFixture struct {
 	t            *testing.T
 	server       *holdfasttest.Server
 	job          *fakeJob
-	short, other runLock // set by forEachShortKey
+	state        *supervise.Job // set by forEachShortKey
+	short, other runLock        // set by forEachShortKey
 }
 
-func newKeysFixture(t *testing.T, policy lostPolicy) (*keysFixture, *client.Client) {
+func newKeysFixture(t *testing.T, policy supervise.LostPolicy) (*keysFixture, *client.Client) {
 	f := &keysFixture{t: t, server: holdfasttest.New(t), job: new(fakeJob)}
 	f.runner = &runner{
 		app: newApp(nil, io.Discard, io.Discard), keys: threeKeys, process: f.job,
 		flags:    &runFlags{onLost: policy, killAfter: time.Second, lock: lockFlags{lease: shortLease, wait: -1}},
-		schedule: newLeaseSchedule(shortLease, policy, time.Second),
-		warnings: &warningPrinter{quiet: true}, extensionNotices: make(chan struct{}, 1),
+		warnings: &warningPrinter{quiet: true}, extensionNotices: make(chan struct{}, 1), losses: make(chan error, len(threeKeys)),
 	}
+	f.options = f.flags.superviseOptions(threeKeys[0], true)
+	f.options.Schedule = supervise.NewSchedule(shortLease, policy, time.Second)
 	f.runner.app.quiet = true
 	f.runner.explainer = f.runner.app.newWaitExplainer(&f.runner.flags.lock)
-	f.lost, f.reportLoss = context.WithCancelCause(context.Background())
+	f.lost, f.reportLoss = context.WithCancel(context.Background())
 	return f, f.server.Client(client.WithObserver(f.onClientEvent))
 }
 
 // forEachShortKey runs test on a fake clock, once for each position of the lease that ends first. That
 // one is shortLease, the others are an hour, and none is extended.
-func forEachShortKey(t *testing.T, policy lostPolicy, test func(f *keysFixture)) {
+func forEachShortKey(t *testing.T, policy supervise.LostPolicy, test func(f *keysFixture)) {
 	for i, short := range threeKeys {
 		t.Run(fmt.Sprint(policy, "/", short), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -62,6 +65,7 @@ func forEachShortKey(t *testing.T, policy lostPolicy, test func(f *keysFixture))
 					f.locks[j].extender.stop()
 				}
 				f.short, f.other = f.locks[i], f.locks[(i+1)%len(threeKeys)]
+				f.state = supervise.NewJob(&f.options, time.Now())
 				test(f)
 			})
 		})
@@ -72,6 +76,45 @@ func forEachShortKey(t *testing.T, policy lostPolicy, test func(f *keysFixture))
 func (f *keysFixture) lose(l runLock) {
 	f.server.Expire(l.Key())
 	<-f.lost.Done()
+}
+
+// step handles an event, and returns its last warning as an error.
+func (f *keysFixture) step(e supervise.Event) (warning error) {
+	for _, action := range f.state.Step(time.Now(), f.locks.leases(), e) {
+		if w, ok := action.(supervise.Warn); ok {
+			warning = errors.New(w.Text)
+		}
+		f.carryOut(f.t.Context(), action)
+	}
+	return warning
+}
+
+func (f *keysFixture) onLost() error { return f.step(supervise.Lost{Err: <-f.losses}) }
+
+func (f *keysFixture) onOverdue() error { return f.step(supervise.Overdue{Signal: supervise.SIGTERM}) }
+
+func (f *keysFixture) onMaxHold() {
+	f.options.MaxHold = time.Hour
+	f.state = supervise.NewJob(&f.options, time.Now().Add(-time.Hour))
+	f.step(supervise.Tick{})
+}
+
+// deadline returns the deadline that an extension sets.
+func (f *keysFixture) deadline() child.Deadline {
+	f.step(supervise.Extended{})
+	return f.job.deadline
+}
+
+func (f *keysFixture) deadlineOf(until time.Time) child.Deadline {
+	return child.Deadline(f.options.Schedule.Deadline(until))
+}
+
+// finish ends the job, and supervises it until run exits.
+func (f *keysFixture) finish(ctx context.Context, status child.Status) error {
+	f.job.exited, f.job.gone = make(chan child.Status, 1), make(chan struct{})
+	f.job.exited <- status
+	close(f.job.gone)
+	return f.supervise(ctx, f.state)
 }
 
 func (f *keysFixture) wantDeadline(got, want child.Deadline) {
@@ -96,25 +139,24 @@ func (f *keysFixture) wantNamed(err error, l runLock) {
 }
 
 func TestDeadlineFollowsTheLeaseThatEndsFirst(t *testing.T) {
-	for _, policy := range []lostPolicy{onLostTerm, onLostKill} {
+	for _, policy := range []supervise.LostPolicy{supervise.OnLostTerm, supervise.OnLostKill} {
 		forEachShortKey(t, policy, func(f *keysFixture) {
-			f.wantDeadline(f.deadline(), f.schedule.deadline(f.short.Until()))
+			f.wantDeadline(f.deadline(), f.deadlineOf(f.short.Until()))
 			if err := f.short.Extend(f.t.Context(), 2*time.Hour); err != nil {
 				f.t.Fatal(err)
 			}
-			f.wantDeadline(f.deadline(), f.schedule.deadline(f.other.Until()))
+			f.wantDeadline(f.deadline(), f.deadlineOf(f.other.Until()))
 		})
 	}
 }
 
 func TestDeadlineAfterALossFollowsTheRemainingLeases(t *testing.T) {
-	forEachShortKey(t, onLostTerm, func(f *keysFixture) {
+	forEachShortKey(t, supervise.OnLostTerm, func(f *keysFixture) {
 		f.lose(f.other)
-		f.onLost()
-		f.wantNamed(f.abortErr, f.other)
-		f.wantDeadline(f.job.deadline, child.Deadline{Term: time.Now(), Kill: f.schedule.deadline(f.short.Until()).Kill})
+		f.wantNamed(f.onLost(), f.other)
+		f.wantDeadline(f.job.deadline, child.Deadline{Term: time.Now(), Kill: f.deadlineOf(f.short.Until()).Kill})
 	})
-	forEachShortKey(t, onLostKill, func(f *keysFixture) {
+	forEachShortKey(t, supervise.OnLostKill, func(f *keysFixture) {
 		f.lose(f.other)
 		f.onLost()
 		f.wantDeadline(f.job.deadline, child.Deadline{Kill: time.Now()})
@@ -123,8 +165,8 @@ func TestDeadlineAfterALossFollowsTheRemainingLeases(t *testing.T) {
 
 // The deadline of the short lease is already ending the command, and a loss must not postpone SIGKILL.
 func TestLossLeavesADeadlineThatHasPassed(t *testing.T) {
-	forEachShortKey(t, onLostTerm, func(f *keysFixture) {
-		f.job.deadline = f.schedule.deadline(f.short.Until())
+	forEachShortKey(t, supervise.OnLostTerm, func(f *keysFixture) {
+		f.job.deadline = f.deadlineOf(f.short.Until())
 		want := f.job.deadline
 		<-f.lost.Done()
 		f.onLost()
@@ -133,34 +175,32 @@ func TestLossLeavesADeadlineThatHasPassed(t *testing.T) {
 }
 
 func TestOverdueNamesTheLeaseThatEndsFirst(t *testing.T) {
-	forEachShortKey(t, onLostTerm, func(f *keysFixture) {
-		f.onOverdue()
-		f.wantNamed(f.abortErr, f.short)
+	forEachShortKey(t, supervise.OnLostTerm, func(f *keysFixture) {
+		f.wantNamed(f.onOverdue(), f.short)
 	})
 }
 
 func TestMaxHoldKillsBeforeAnyLeaseEnds(t *testing.T) {
-	forEachShortKey(t, onLostTerm, func(f *keysFixture) {
+	forEachShortKey(t, supervise.OnLostTerm, func(f *keysFixture) {
 		f.onMaxHold()
-		kill := f.schedule.deadline(f.short.Until()).Kill
+		kill := f.deadlineOf(f.short.Until()).Kill
 		f.wantDeadline(f.job.deadline, child.Deadline{Term: time.Now(), Kill: kill})
-		if f.onOverdue(); f.abortErr != nil {
-			f.t.Errorf("the SIGTERM of --max-hold counts as %q", f.abortErr)
+		if reason := f.onOverdue(); reason != nil {
+			f.t.Errorf("the SIGTERM of --max-hold counts as %q", reason)
 		}
 		time.Sleep(time.Until(kill))
-		f.onOverdue()
-		f.wantNamed(f.abortErr, f.short)
+		f.wantNamed(f.onOverdue(), f.short)
 	})
 }
 
 // The extension came too late for the command, but the lock was never lost.
 func TestLateExtensionDecidesTheExitCode(t *testing.T) {
 	for _, maxHoldReached := range []bool{false, true} {
-		forEachShortKey(t, onLostTerm, func(f *keysFixture) {
+		forEachShortKey(t, supervise.OnLostTerm, func(f *keysFixture) {
 			if maxHoldReached {
 				f.onMaxHold()
 			}
-			time.Sleep(time.Until(f.schedule.deadline(f.short.Until()).Kill))
+			time.Sleep(time.Until(f.deadlineOf(f.short.Until()).Kill))
 			f.onOverdue()
 			if err := f.short.Extend(f.t.Context(), time.Hour); err != nil {
 				f.t.Fatal(err)
@@ -175,10 +215,13 @@ func TestLateExtensionDecidesTheExitCode(t *testing.T) {
 }
 
 func TestFinishWaitsForAnyLeaseThatIsAboutToEnd(t *testing.T) {
-	forEachShortKey(t, onLostTerm, func(f *keysFixture) {
+	forEachShortKey(t, supervise.OnLostTerm, func(f *keysFixture) {
 		time.Sleep(shortLease - time.Second)
-		f.abortErr = errors.New("overdue")
-		f.wantNamed(f.finish(f.t.Context(), child.Status{}), f.short)
+		f.onOverdue()
+		err := f.finish(f.t.Context(), child.Status{})
+		if f.wantNamed(err, f.short); !errors.Is(err, client.ErrNotHeld) {
+			f.t.Errorf("error %v; want the loss", err)
+		}
 		time.Sleep(time.Second) // the lease ends later at the server
 		f.wantAllFree()
 	})
@@ -186,7 +229,7 @@ func TestFinishWaitsForAnyLeaseThatIsAboutToEnd(t *testing.T) {
 
 // The command has succeeded, but one of its keys was lost so late that only the release shows it.
 func TestFinishReportsAnyKeyThatWasNotHeld(t *testing.T) {
-	forEachShortKey(t, onLostTerm, func(f *keysFixture) {
+	forEachShortKey(t, supervise.OnLostTerm, func(f *keysFixture) {
 		if err := f.server.Client().Release(f.t.Context(), f.short.Key(), f.short.Token()); err != nil {
 			f.t.Fatal(err)
 		}
@@ -200,7 +243,7 @@ func TestFinishReportsAnyKeyThatWasNotHeld(t *testing.T) {
 }
 
 func TestKeysAreHandledAtTheSameTime(t *testing.T) {
-	forEachShortKey(t, onLostTerm, func(f *keysFixture) {
+	forEachShortKey(t, supervise.OnLostTerm, func(f *keysFixture) {
 		began := time.Now()
 		err := f.locks.each(func(l runLock) error {
 			if time.Sleep(time.Second); l == f.short {
@@ -233,7 +276,7 @@ func TestEveryKeyIsExtended(t *testing.T) {
 func TestEveryLeaseIsFreshAtTheStart(t *testing.T) {
 	for stalled := range len(threeKeys) - 1 {
 		synctest.Test(t, func(t *testing.T) {
-			f, c := newKeysFixture(t, onLostTerm)
+			f, c := newKeysFixture(t, supervise.OnLostTerm)
 			last, err := f.server.Client().Acquire(t.Context(), "c")
 			if err != nil {
 				t.Fatal(err)
@@ -251,7 +294,7 @@ func TestEveryLeaseIsFreshAtTheStart(t *testing.T) {
 				t.Error(err)
 			}
 			for _, l := range f.locks {
-				if left := time.Until(l.Until()); left < f.schedule.extendAtRemaining {
+				if left := time.Until(l.Until()); left < f.options.Schedule.ExtendAtRemaining {
 					t.Errorf("%q has %v left", l.Key(), left)
 				}
 			}

@@ -14,6 +14,8 @@ import (
 
 	"holdfast/client"
 	"holdfast/cmd/holdfast/internal/child"
+	"holdfast/cmd/holdfast/internal/supervise"
+	"holdfast/internal/explain"
 )
 
 // acquire waits for all locks. It takes them in ascending order, like client.AcquireAll, so that it
@@ -44,7 +46,7 @@ func (r *runner) acquire(ctx context.Context, c *client.Client) error {
 		}
 	}
 	// An outage during the wait may have delayed the extensions of the earlier locks.
-	err := r.locks[:len(r.locks)-1].each(func(l runLock) error { return extendBeforeStart(waitCtx, l.Lock, r.schedule) })
+	err := r.locks[:len(r.locks)-1].each(func(l runLock) error { return extendBeforeStart(waitCtx, l.Lock, r.options.Schedule) })
 	done()
 	return r.flags.lock.explainError(waitCtx, key, err)
 }
@@ -91,7 +93,7 @@ func (r *runner) recheckContention(ctx context.Context, lastKey string) {
 // does that only when a lock moves to another connection, so this extends each lock over a second
 // client, which leaves its lease as it is, and then over its own.
 func (r *runner) requestContentionNotices(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, min(reachTimeout, r.schedule.lease/3))
+	ctx, cancel := context.WithTimeout(ctx, min(reachTimeout, r.options.Schedule.Lease/3))
 	defer cancel()
 	second, err := r.app.connect(r.flags.lock.owner)
 	if err != nil {
@@ -102,7 +104,7 @@ func (r *runner) requestContentionNotices(ctx context.Context) error {
 		if _, err := second.ExtendAtLeast(ctx, l.Key(), l.Token(), time.Millisecond); err != nil {
 			return err
 		}
-		return l.Extend(ctx, r.schedule.lease)
+		return l.Extend(ctx, r.options.Schedule.Lease)
 	})
 }
 
@@ -114,26 +116,26 @@ func (r *runner) prepareLease(ctx context.Context, c *client.Client, lock *clien
 	}
 	f := r.flags
 	if f.holdAtLeast > maxLease {
-		return fmt.Errorf("--hold-at-least: %s; must be at most %s, the server's maximum (HOLDFAST_MAX_LEASE)", shortDuration(f.holdAtLeast), shortDuration(maxLease))
+		return fmt.Errorf("--hold-at-least: %s; must be at most %s, the server's maximum (HOLDFAST_MAX_LEASE)", explain.ShortDuration(f.holdAtLeast), explain.ShortDuration(maxLease))
 	}
-	r.schedule = newLeaseSchedule(cmp.Or(f.lock.lease, defaultLease), f.onLost, f.killAfter)
-	return extendBeforeStart(ctx, lock, r.schedule)
+	r.options.Schedule = supervise.NewSchedule(cmp.Or(f.lock.lease, defaultLease), f.onLost, f.killAfter)
+	return extendBeforeStart(ctx, lock, r.options.Schedule)
 }
 
 // start starts the command with a deadline derived from the lease.
 func (r *runner) start(path string, argv []string) (err error) {
 	f := r.flags
-	if r.mayOutlastLease() {
+	if r.options.MayOutlastLease() {
 		r.warnings.warn("--kill-after %s does not fit into a lease of %s, so the command can outlast its lock: give at most %s, or a longer --lease",
-			shortDuration(f.killAfter), shortDuration(r.schedule.lease), shortDuration(r.schedule.killGrace().Truncate(time.Millisecond)))
+			explain.ShortDuration(f.killAfter), explain.ShortDuration(r.options.Schedule.Lease), explain.ShortDuration(r.options.Schedule.KillGrace().Truncate(time.Millisecond)))
 	}
 	if err := child.CheckTracking(); err != nil {
 		r.warnOfWeakTracking(err)
 	}
 	r.process, err = child.Start(&child.Command{
 		Path: path, Args: argv, Env: r.commandEnv(), OnWeakTracking: r.warnOfWeakTracking,
-		KillAfter: f.killAfter, FullKillAfter: r.mayOutlastLease(), DeathSignal: f.onLost.deathSignal(),
-	}, r.deadline())
+		KillAfter: f.killAfter, FullKillAfter: r.options.MayOutlastLease(), DeathSignal: deathSignal(f.onLost),
+	}, child.Deadline(r.options.Schedule.Deadline(r.locks.leases().FirstToExpire().Until)))
 	return err
 }
 
@@ -145,18 +147,13 @@ func (r *runner) warnOfWeakTracking(reason error) {
 	}
 }
 
-// mayOutlastLease reports whether an explicit --kill-after is longer than the lease allows.
-func (r *runner) mayOutlastLease() bool {
-	return child.HasSignals && r.flags.onLost == onLostTerm && r.flags.killAfterGiven && r.flags.killAfter > r.schedule.killGrace()
-}
-
 // deathSignal returns the signal that the command gets if holdfast dies and so stops extending the
 // lock.
-func (p lostPolicy) deathSignal() syscall.Signal {
+func deathSignal(p supervise.LostPolicy) syscall.Signal {
 	switch p {
-	case onLostTerm:
+	case supervise.OnLostTerm:
 		return syscall.SIGTERM
-	case onLostKill:
+	case supervise.OnLostKill:
 		return syscall.SIGKILL
 	}
 	return 0

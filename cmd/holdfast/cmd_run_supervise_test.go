@@ -16,6 +16,7 @@ import (
 	"holdfast/client"
 	"holdfast/client/holdfasttest"
 	"holdfast/cmd/holdfast/internal/child"
+	"holdfast/cmd/holdfast/internal/supervise"
 )
 
 // fakeJob is a child.Process that ignores signals, and records whether its deadline has ever
@@ -55,11 +56,15 @@ type superviseFixture struct {
 func startSuperviseFixture(t *testing.T, lease time.Duration, moreKeys ...string) *superviseFixture {
 	s := &superviseFixture{server: holdfasttest.New(t), warnings: make(chan string, maxQueuedWarnings), done: make(chan struct{})}
 	r := &runner{
-		flags: &runFlags{onLost: onLostTerm}, warnings: &warningPrinter{quiet: true, queue: s.warnings}, extensionNotices: make(chan struct{}, 1),
-		schedule: newLeaseSchedule(lease, onLostTerm, 5*time.Second),
+		app: &app{quiet: true}, flags: &runFlags{}, warnings: &warningPrinter{quiet: true, queue: s.warnings},
+		losses: make(chan error, 1+len(moreKeys)), extensionNotices: make(chan struct{}, 1),
+		options: supervise.Options{
+			Platform: supervise.Platform{AwaitsDaemons: true, HasSignals: true},
+			OnLost:   supervise.OnLostTerm, Schedule: supervise.NewSchedule(lease, supervise.OnLostTerm, 5*time.Second),
+		},
 	}
 	c := s.server.Client(client.WithObserver(r.onClientEvent), client.WithDialer(s.dial))
-	r.lost, r.reportLoss = context.WithCancelCause(context.Background())
+	r.lost, r.reportLoss = context.WithCancel(context.Background())
 	for _, key := range append(moreKeys, "job") {
 		lock, err := c.Acquire(t.Context(), key, client.WithLease(lease))
 		if err != nil {
@@ -70,13 +75,12 @@ func startSuperviseFixture(t *testing.T, lease time.Duration, moreKeys ...string
 	}
 	s.job = &fakeJob{
 		overdue: make(chan syscall.Signal, 1), exited: make(chan child.Status, 1), gone: make(chan struct{}),
-		deadline: r.deadline(),
+		deadline: child.Deadline(r.options.Schedule.Deadline(r.locks.leases().FirstToExpire().Until)),
 	}
 	r.process = s.job
 	go func() {
 		defer close(s.done)
-		defer r.locks.each(func(l runLock) error { l.extender.stop(); return nil })
-		r.supervise()
+		r.supervise(context.Background(), supervise.NewJob(&r.options, time.Now()))
 	}()
 	synctest.Wait()
 	return s
@@ -92,10 +96,11 @@ func (s *superviseFixture) dial(ctx context.Context, network, addr string) (net.
 
 // endJob lets the job exit and reports whether its deadline passed at any time.
 func (s *superviseFixture) endJob() (missed bool) {
+	ended := time.Now()
 	s.job.exited <- child.Status{}
 	close(s.job.gone)
 	<-s.done
-	return s.job.deadlineMissed || s.job.deadline.Passed(time.Now())
+	return s.job.deadlineMissed || s.job.deadline.Passed(ended)
 }
 
 func (s *superviseFixture) hasReturned() bool {
@@ -126,6 +131,8 @@ func (c *faultyConn) Write(b []byte) (int, error) {
 	}
 	return c.Conn.Write(b)
 }
+
+const unkillableTimeout = 5 * time.Second // as the manual says
 
 func TestUnkillableJobKeepsTheLockUntilItIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -218,10 +225,10 @@ func TestInterruptJustAfterTheExitKeepsTheJob(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			job := &fakeJob{exited: make(chan child.Status), gone: make(chan struct{})}
 			signals := make(chan os.Signal)
-			r := &runner{flags: &runFlags{releaseOnExit: true}, warnings: &warningPrinter{}, lost: t.Context(), signals: signals, process: job}
-			go r.supervise()
+			r := &runner{options: supervise.Options{ReleaseOnExit: true}, warnings: &warningPrinter{}, signals: signals, process: job}
+			go r.supervise(t.Context(), supervise.NewJob(&r.options, time.Now()))
 			job.exited <- child.Status{Code: 1}
-			time.Sleep(detachDelay / 2)
+			time.Sleep(50 * time.Millisecond)
 			if interrupt {
 				signals <- syscall.SIGINT
 			}

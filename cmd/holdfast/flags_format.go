@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"holdfast/internal/explain"
 	"holdfast/internal/parse"
 	"holdfast/wire"
 )
@@ -92,7 +93,7 @@ const maxDuration = math.MaxUint32 * time.Millisecond / time.Hour * time.Hour
 // default although users mean "forever" or, with extend, "now".
 func checkLease(cmd *cobra.Command, d time.Duration) error {
 	if cmd.Flags().Changed("lease") && (d < time.Millisecond || d > maxDuration) {
-		return usageError(cmd, fmt.Errorf("--lease: %s; must be 1ms to %s", shortDuration(d), shortDuration(maxDuration)))
+		return usageError(cmd, fmt.Errorf("--lease: %s; must be 1ms to %s", explain.ShortDuration(d), explain.ShortDuration(maxDuration)))
 	}
 	return nil
 }
@@ -105,16 +106,11 @@ func checkAtLeast[N int | time.Duration](flag string, value, minimum N) error {
 	return nil
 }
 
-// shortDuration formats d without trailing zero units: 24h, not 24h0m0s.
-func shortDuration(d time.Duration) string {
-	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
-}
-
 // leaseFlagError turns a server's error message about the lease into an error about --lease. It
 // returns nil for any other message.
 func leaseFlagError(message string, lease time.Duration) error {
 	if limit, ok := strings.CutPrefix(message, textAboutLease); ok {
-		return fmt.Errorf("--lease: %s; %s", shortDuration(lease), limit)
+		return fmt.Errorf("--lease: %s; %s", explain.ShortDuration(lease), limit)
 	}
 	return nil
 }

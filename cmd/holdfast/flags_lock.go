@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"holdfast/client"
+	"holdfast/internal/explain"
 	"holdfast/wire"
 )
 
@@ -67,7 +68,7 @@ func (f *lockFlags) validate(cmd *cobra.Command, keys ...string) error {
 	}
 	isValidWait := f.wait == 0 || (f.wait >= time.Millisecond && f.wait <= maxDuration)
 	if given("wait") && !isValidWait {
-		return usageError(cmd, fmt.Errorf("--wait: %s; must be 0, or 1ms to %s", shortDuration(f.wait), shortDuration(maxDuration)))
+		return usageError(cmd, fmt.Errorf("--wait: %s; must be 0, or 1ms to %s", explain.ShortDuration(f.wait), explain.ShortDuration(maxDuration)))
 	}
 	if err := checkLease(cmd, f.lease); err != nil {
 		return err

@@ -14,16 +14,6 @@ type signalError struct{ signal syscall.Signal }
 
 func (e *signalError) Error() string { return fmt.Sprintf("signal %s", signalName(e.signal)) }
 
-// isTerminationSignal reports whether sig asks a process to exit. Other signals matter only to a
-// running command.
-func isTerminationSignal(sig syscall.Signal) bool {
-	switch sig {
-	case syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM:
-		return true
-	}
-	return false
-}
-
 // catchSignals delivers the given signals on a channel until stop is called. Signals that were
 // ignored at startup (nohup, background jobs of a script) stay ignored, here and in the command.
 func catchSignals(signals ...syscall.Signal) (received <-chan os.Signal, stop func()) {

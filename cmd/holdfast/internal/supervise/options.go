@@ -1,0 +1,44 @@
+package supervise
+
+import "time"
+
+// Platform is what a system can do.
+type Platform struct {
+	// AwaitsDaemons means that by default a job lasts until the processes that outlive its command have exited.
+	AwaitsDaemons bool
+	// HasSignals means that a job can be asked to stop. Otherwise every signal to all its processes kills them.
+	HasSignals bool
+}
+
+// LostPolicy is the value of --on-lost: what happens to the command when its lock is lost.
+type LostPolicy string
+
+const (
+	OnLostTerm   LostPolicy = "term"
+	OnLostKill   LostPolicy = "kill"
+	OnLostIgnore LostPolicy = "ignore"
+)
+
+// Options are the flags of run that matter once the command has started.
+type Options struct {
+	Platform
+	Schedule       Schedule
+	OnLost         LostPolicy
+	KillAfter      time.Duration
+	KillAfterGiven bool
+	MaxHold        time.Duration // 0 = unlimited
+	ReleaseOnExit  bool
+	Quiet          bool
+	Key            string // the first one given, for messages
+
+	OnContended     Signal // 0 = none
+	OnContendedName string
+}
+
+// MayOutlastLease reports whether an explicit --kill-after is longer than the lease allows.
+func (o *Options) MayOutlastLease() bool {
+	return o.HasSignals && o.OnLost == OnLostTerm && o.KillAfterGiven && o.KillAfter > o.Schedule.KillGrace()
+}
+
+// leavesDaemons reports whether the lock is released as soon as the command exits by itself.
+func (o *Options) leavesDaemons() bool { return o.ReleaseOnExit || !o.AwaitsDaemons }
