@@ -183,6 +183,7 @@ soak: setup ## long runs with a fresh seed, hours: every test, the clients on ev
 	$(TESTRUN) test
 	MODEL_STEPS=10000000 go test ./internal/locks -run '^TestModel$$' -count=1 -v -timeout 2h
 	go test ./internal/locks -tags faults -run 'TestFaults|TestHarmless' -count=1 -v -timeout 2h
+	go test ./cmd/holdfast/internal/supervise -tags faults -run '^TestFaults$$' -count=1 -v -timeout 1h
 	go test ./internal/test/sim -tags faults -run '^Test(Raft|Holder)?Faults$$' -count=1 -v -timeout 1h
 	go test ./internal/test/sim -run '^Test(Raft)?Simulation$$' -from $(TEST_SEED) -seeds 300000 -raft-seeds 100000 -count=1 -v -timeout 3h
 	go test ./internal/test/belief -run '^TestBeliefs$$' -from $(TEST_SEED) -for 1h -keep-going -count=1 -v -timeout 2h

@@ -11,7 +11,8 @@ says: term (SIGTERM, then SIGKILL), kill, or ignore. With the defaults, SIGTERM
 comes 24s and SIGKILL 29s after the last extension. A forced release has the
 same effect at once. This covers CMD's descendants, and holds when holdfast
 itself is stopped or killed. On macOS, run finds them by polling, and can miss
-one that detaches from CMD at once.
+one that detaches from CMD at once. It also ends them there if CMD crashes or is
+killed, except with --release-on-exit.
 
 On Linux, run finds them through /proc. If hidepid hides a process and its
 children, these are signalled only once their parent has exited, perhaps only

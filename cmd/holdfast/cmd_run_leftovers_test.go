@@ -81,8 +81,6 @@ func superviseLeftovers(t *testing.T, steps string, configure func(*runner)) (ac
 func TestWhatHappensToLeftoverProcesses(t *testing.T) {
 	for _, c := range []struct{ steps, linux, linuxReleaseOnExit, macOS string }{
 		{"exit", "", "detach 100ms", "detach 100ms"},
-		{"exit SIGSEGV", "", "detach 100ms", "detach 100ms"},
-		{"exit SIGUSR1", "", "detach 100ms", "detach 100ms"},
 		{"exit, signal SIGUSR1", "", "detach 100ms", "detach 100ms"},
 		{"exit, waiter usr1", "", "detach 100ms", "detach 100ms"},
 		{"exit, waiter term", "SIGTERM 1.2s", "detach 100ms", "detach 100ms"},
@@ -93,7 +91,7 @@ func TestWhatHappensToLeftoverProcesses(t *testing.T) {
 		{"exit SIGQUIT", "", "", "SIGTERM 10.1s"},
 		{"exit SIGTERM", "", "", "SIGTERM 10.1s"},
 		{"exit Ctrl-C", "", "", "SIGTERM 10.1s"},
-		{"exit SIGTERM, waiter term", "SIGTERM 1.2s", "SIGTERM 1.2s", "SIGTERM 1.2s, SIGTERM 10.1s"},
+		{"exit SIGTERM, waiter term", "SIGTERM 1.2s", "SIGTERM 1.2s", "SIGTERM 1.2s"},
 
 		{"signal SIGTERM, exit", "", "", "SIGTERM 11.1s"},
 		{"signal SIGTERM, exit SIGKILL", "", "", "SIGTERM 11.1s"},
@@ -103,7 +101,6 @@ func TestWhatHappensToLeftoverProcesses(t *testing.T) {
 		{"signal SIGHUP, exit SIGHUP", "SIGHUP 1s", "SIGHUP 1s", "SIGHUP 1s, SIGTERM 11.1s"},
 		{"signal SIGHUP, exit, signal SIGHUP", "SIGHUP 2s", "SIGHUP 2s", "SIGHUP 2s, SIGTERM 11.1s"},
 		{"signal SIGUSR1, exit", "", "detach 1.1s", "detach 1.1s"},
-		{"signal SIGUSR1, exit SIGSEGV", "", "detach 1.1s", "detach 1.1s"},
 		{"signal SIGUSR1, signal SIGUSR2, exit SIGUSR1", "", "detach 2.1s", "SIGTERM 12.1s"},
 		{"signal SIGUSR1, signal SIGUSR2, exit SIGUSR2", "", "detach 2.1s", "SIGTERM 12.1s"},
 
@@ -119,6 +116,21 @@ func TestWhatHappensToLeftoverProcesses(t *testing.T) {
 			}
 			if got, _ := superviseLeftovers(t, c.steps, func(r *runner) { r.options.ReleaseOnExit = releaseOnExit }); got != want {
 				t.Errorf("%s (--release-on-exit=%t): %q; want %q", c.steps, releaseOnExit, got, want)
+			}
+		}
+	}
+}
+
+// Only --release-on-exit detaches the workers of a command that has crashed. Otherwise macOS has the deadline end them.
+func TestLeftoversOfACrashedCommand(t *testing.T) {
+	for steps, detach := range map[string]string{
+		"exit SIGSEGV": "detach 100ms", "exit SIGUSR1": "detach 100ms", "signal SIGUSR1, exit SIGSEGV": "detach 1.1s",
+	} {
+		for releaseOnExit, want := range map[bool]string{false: "", true: detach} {
+			got, warnings := superviseLeftovers(t, steps, func(r *runner) { r.options.ReleaseOnExit = releaseOnExit })
+			ended := strings.Contains(warnings, "ending them (SIGTERM, SIGKILL after 10s), because a signal has killed the command")
+			if got != want || ended != (!releaseOnExit && !child.AwaitsDaemons) {
+				t.Errorf("%s (--release-on-exit=%t): %q, %q; want %q", steps, releaseOnExit, got, warnings, want)
 			}
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"holdfast/internal/test/harness"
 )
 
 func TestRunSaysThatItPolls(t *testing.T) {
@@ -101,4 +103,29 @@ func TestCleanupOfAStoppedJobGetsNoSecondSignal(t *testing.T) {
 	p.signal(unix.SIGTERM)
 	p.wantLine("cleaned")
 	p.wantExit(143)
+}
+
+// A script that is killed can no longer wait for its worker, which ignores SIGTERM here.
+func TestKilledCommandLeavesNoWorker(t *testing.T) {
+	t.Parallel()
+	const worker = `trap 'echo term' TERM; echo $$ $PPID; while :; do sleep 0.05; done`
+	for _, sig := range []unix.Signal{unix.SIGKILL, unix.SIGABRT} {
+		t.Run(sig.String(), func(t *testing.T) {
+			t.Parallel()
+			s := startServer(t)
+			p := s.startRun("job", "--kill-after", "3s", "--", "/bin/sh", "-c", `ulimit -c 0; trap 'echo listed' USR1; /bin/sh -c "$0" & while :; do wait; done`, worker)
+			var workerPID, scriptPID int
+			fmt.Sscan(p.nextLine(), &workerPID, &scriptPID)
+			p.signal(unix.SIGUSR1) // run lists the job before it forwards a signal
+			p.wantLine("listed")
+			unix.Kill(scriptPID, sig)
+			p.wantLine("term")
+			s.wantHeld("job")
+			if o := p.wantExit(exitSignalBase + int(sig)); o.stdout != "" || !strings.Contains(o.stderr, "because a signal has killed the command") {
+				t.Errorf("%+v", o)
+			}
+			s.wantFree("job")
+			harness.Poll(t, "the worker's end", func() bool { return unix.Kill(workerPID, 0) != nil })
+		})
+	}
 }

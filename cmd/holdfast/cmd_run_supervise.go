@@ -58,6 +58,9 @@ func (r *runner) supervise(ctx context.Context, job *supervise.Job) error {
 
 // nextEvent waits for an event.
 func (r *runner) nextEvent(job *supervise.Job, gone <-chan struct{}) supervise.Event {
+	if len(r.process.Overdue()) > 0 { // before the exit that it has caused
+		return supervise.Overdue{Signal: supervise.Signal(<-r.process.Overdue())}
+	}
 	var tick <-chan time.Time
 	if at := job.NextTick(); !at.IsZero() {
 		tick = time.After(time.Until(at))

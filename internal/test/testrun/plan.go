@@ -25,7 +25,7 @@ const redisLocks = "internal/test/e2e/redislocks" // a module of its own
 
 // core lists the packages whose tests need only CPU time, and no race detector: they start no
 // goroutines, except for belief, which runs in virtual time.
-var core = []string{"holdfast/wire", "holdfast/internal/locks", "holdfast/internal/replica", "holdfast/internal/test/archtest", sim, belief}
+var core = []string{"holdfast/wire", "holdfast/internal/locks", "holdfast/internal/replica", "holdfast/cmd/holdfast/internal/supervise", "holdfast/internal/test/archtest", sim, belief}
 
 // clusterSample lists the tests of real clusters that make test runs.
 var clusterSample = []string{

@@ -12,6 +12,7 @@ import (
 //
 //	running ─Exited─▶ settling ─┬─ it exited by itself, and daemons are left ─▶ detaching
 //	                            ├─ it was stopped, and daemons are not awaited ─▶ grace ─SIGTERM─▶ waiting
+//	                            ├─ it crashed, and daemons are not awaited ─SIGTERM, SIGKILL─▶ waiting
 //	                            └─ otherwise ─▶ waiting
 //
 //	any of these ─Gone─▶ awaitingLease ─Release─▶ releasing ─Released─▶ Exit
@@ -72,7 +73,6 @@ type Job struct {
 	request      request
 	termination  termination
 	forwarded    uint64 // the signals that the command was sent, as a bit set
-	lastStop     Signal
 	status       Exited
 	contendedKey string               // of the first Contended
 	timers       [numTimers]time.Time // zero if not set
@@ -156,7 +156,7 @@ func (s *step) handle(e Event) {
 	case Exited:
 		s.onExit(e)
 	case Gone:
-		if s.exitedByItself() && !s.ReleaseOnExit && !s.Quiet {
+		if s.mayDetach() && !s.ReleaseOnExit && !s.Quiet {
 			s.do(WarnOfLeftovers{"the lock is not kept for them"})
 		}
 		s.finish()
@@ -195,9 +195,6 @@ func (s *step) onSignal(e Signalled) {
 	case e.FromTerminal:
 	case s.phase == running:
 		s.forwarded |= 1 << e.Signal
-		if e.Signal.AsksToStop() {
-			s.lastStop = e.Signal
-		}
 		s.do(SignalCommand{e.Signal})
 	case e.Signal.AsksToStop():
 		s.signalAll(e.Signal)
@@ -206,14 +203,14 @@ func (s *step) onSignal(e Signalled) {
 
 func (s *step) signalAll(sig Signal) {
 	s.do(SignalAll{sig})
-	if sig == SIGTERM && s.phase == settling {
+	if sig == SIGTERM {
 		s.phase = waiting
 	}
 }
 
 func (s *step) onContended() {
 	switch {
-	case s.exitedByItself():
+	case s.mayDetach():
 	case s.OnContended.AsksToStop():
 		s.request = byWaiters
 		s.signalContention()
@@ -235,7 +232,8 @@ func (s *step) onExit(e Exited) {
 	s.start(leftoverTimer, leftoverWarnDelay)
 	killedByRun := s.forwarded&(1<<e.Signal) != 0
 	switch {
-	case killedByRun && e.Signal == s.lastStop:
+	case e.Signal == SIGTERM && s.termination.hasBegun(): // they have had it from the deadline
+	case killedByRun && e.Signal.AsksToStop():
 		s.signalAll(e.Signal)
 	case s.request == byWaiters && s.leavesDaemons():
 		s.beginGrace()
@@ -246,15 +244,18 @@ func (s *step) onExit(e Exited) {
 	}
 }
 
-// exitedByItself reports whether the command's descendants are to be left alone. Those of a stopped
-// job are not, because they may still be cleaning up.
-func (s *step) exitedByItself() bool {
+// mayDetach reports whether the command has ended unasked, in a mode that leaves daemons. The
+// descendants of a stopped one are never left alone, because they may still be cleaning up.
+func (s *step) mayDetach() bool {
 	return (s.phase == settling || s.phase == detaching) && s.leavesDaemons() && s.request == noRequest
 }
 
 func (s *step) onSettled() {
 	switch {
-	case s.exitedByItself():
+	case s.mayDetach() && s.status.Signal != 0 && !s.ReleaseOnExit:
+		s.phase = waiting
+		s.onCrash()
+	case s.mayDetach():
 		s.phase = detaching
 		s.do(Detach{})
 	case s.AwaitsDaemons:

@@ -25,6 +25,7 @@ type cause uint8
 const (
 	noCause cause = iota
 	byMaxHold
+	byCrash // a signal such as SIGKILL or SIGABRT has killed the command
 )
 
 func (t *termination) hasBegun() bool { return t.cause != noCause || t.abortErr != nil }
@@ -58,6 +59,17 @@ func (s *step) onMaxHold() {
 	}
 	s.termination.cause = byMaxHold
 	s.warn("--max-hold %s has passed: %s", explain.ShortDuration(s.MaxHold), s.describeEnding(explain.ShortDuration(s.KillAfter)))
+	s.setDeadline()
+}
+
+// onCrash terminates the workers that a killed command can no longer wait for. Where daemons are
+// not awaited, they would otherwise run beside the next holder.
+func (s *step) onCrash() {
+	if s.termination.hasBegun() {
+		return
+	}
+	s.termination.cause = byCrash
+	s.do(WarnOfLeftovers{"ending them (SIGTERM, SIGKILL after " + explain.ShortDuration(s.KillAfter) + "), because a signal has killed the command"})
 	s.setDeadline()
 }
 
