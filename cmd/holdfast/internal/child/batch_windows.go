@@ -46,7 +46,8 @@ func QuoteArguments(cmd *exec.Cmd) error {
 	}
 	cmd.Path = filepath.Join(system, "cmd.exe")
 	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, &syscall.SysProcAttr{})
-	cmd.SysProcAttr.CmdLine = `cmd.exe /v:off /s /c "` + line + `"` // /v:off keeps "!" literal, and /s removes the outer quotes
+	// /d skips the registry's AutoRun commands, /v:off keeps "!" literal, and /s removes the outer quotes.
+	cmd.SysProcAttr.CmdLine = `cmd.exe /d /v:off /s /c "` + line + `"`
 	return nil
 }
 

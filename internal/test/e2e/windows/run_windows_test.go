@@ -127,6 +127,16 @@ func TestArgumentsStayArguments(t *testing.T) {
 	expect(t, cli(s, "run", "k", "--", batchJob(t, "%OS%.bat")), 125, "percent sign in the path")
 }
 
+// An AutoRun entry in the registry would run under the lock, and could change the directory. Wine
+// ignores such entries, so this checks the option that turns them off.
+func TestBatchFileRunsWithoutAutoRun(t *testing.T) {
+	t.Parallel()
+	s := startSpawner(t, "", batchJob(t, "nightly.bat"))
+	if line := commandLine(t, childOf(t, s.Cmd.Process.Pid, "cmd.exe")); !strings.HasPrefix(line, "cmd.exe /d ") {
+		t.Errorf("the batch file runs as %q", line)
+	}
+}
+
 func TestCommandsThatCannotStart(t *testing.T) {
 	t.Parallel()
 	s := harness.StartServer(t, harness.Holdfastd)
