@@ -134,7 +134,7 @@ func (r *runner) start(path string, argv []string) (err error) {
 	}
 	r.process, err = child.Start(&child.Command{
 		Path: path, Args: argv, Env: r.commandEnv(), OnWeakTracking: r.warnOfWeakTracking,
-		KillAfter: f.killAfter, FullKillAfter: r.options.MayOutlastLease(), DeathSignal: deathSignal(f.onLost),
+		KillAfter: f.killAfter, KillMargin: r.options.Schedule.KillAtRemaining, FullKillAfter: r.options.MayOutlastLease(), DeathSignal: deathSignal(f.onLost),
 	}, child.Deadline(r.options.Schedule.Deadline(r.locks.leases().FirstToExpire().Until)))
 	return err
 }

@@ -7,9 +7,14 @@ import (
 )
 
 // listProcesses returns the processes that have not exited: see KERN_PROC in sysctl(3).
-func listProcesses() (list []listedProcess, err error) {
+func listProcesses() ([]listedProcess, error) { return listByName("kern.proc.all") }
+
+// lookUpProcess is listProcesses for one PID. It waits for no other process.
+func lookUpProcess(pid int) ([]listedProcess, error) { return listByName("kern.proc.pid", pid) }
+
+func listByName(name string, args ...int) (list []listedProcess, err error) {
 	const zombie = 5 // SZOMB in <sys/proc.h>
-	all, err := unix.SysctlKinfoProcSlice("kern.proc.all")
+	all, err := unix.SysctlKinfoProcSlice(name, args...)
 	for i := range all {
 		if p := &all[i].Proc; p.P_pid > 0 && p.P_stat != zombie {
 			list = append(list, listedProcess{processID{int(p.P_pid), p.P_starttime.Nano()}, int(all[i].Eproc.Ppid)})

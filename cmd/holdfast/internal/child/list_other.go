@@ -6,4 +6,6 @@ import "errors"
 
 func listProcesses() ([]listedProcess, error) { return nil, errors.ErrUnsupported }
 
+func lookUpProcess(int) ([]listedProcess, error) { return nil, errors.ErrUnsupported }
+
 func hasEnvEntry(int, string) bool { return false }

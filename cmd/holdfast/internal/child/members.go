@@ -2,7 +2,10 @@
 
 package child
 
-import "crypto/rand"
+import (
+	"crypto/rand"
+	"time"
+)
 
 // processID identifies a process although PIDs are reused.
 type processID struct {
@@ -24,7 +27,8 @@ type members struct {
 	hasEnvEntry func(pid int, entry string) bool
 	older       map[processID]bool // the processes that existed before the job
 
-	byPID map[int]listedProcess
+	byPID    map[int]listedProcess // replaced, never changed
+	listedAt time.Time             // when the listing of byPID began
 }
 
 // newMarker returns an environment entry that is unique to one job. The name is the unique part, so
@@ -41,8 +45,13 @@ func newMembers(marker string, list func() ([]listedProcess, error), hasEnvEntry
 	return m
 }
 
-// addRoot adds a child of this process that has not been reaped.
-func (m *members) addRoot(pid int) { m.refresh(func(p processID) bool { return p.pid == pid }) }
+// addRoots gives an empty set its first processes.
+func (m *members) addRoots(roots []listedProcess) {
+	m.byPID = map[int]listedProcess{}
+	for _, p := range roots {
+		m.byPID[p.pid] = p
+	}
+}
 
 // update adds the members' descendants, and removes the members that have exited.
 func (m *members) update() { m.refresh(func(processID) bool { return false }) }
@@ -63,10 +72,12 @@ func (m *members) confirmEmpty() bool {
 
 // refresh keeps the set as it is if the listing fails, so that the lock is not released early.
 func (m *members) refresh(joins func(processID) bool) {
+	began := time.Now()
 	all, err := m.list()
 	if err != nil {
 		return
 	}
+	m.listedAt = began
 	var queue []listedProcess
 	others := map[int][]listedProcess{} // by parent
 	for _, p := range all {

@@ -3,14 +3,14 @@
 package child
 
 import (
+	"cmp"
 	"maps"
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // The pause between two listings doubles from minPollPause after each start, exit and signal.
@@ -23,16 +23,21 @@ const (
 // in the list of all processes.
 type polledTree struct {
 	// Immutable after startPolled.
-	pid     int
-	exited  chan Status
-	gone    chan struct{} // closed with mu held
-	changed chan struct{} // makes poll list the processes now
+	pid        int
+	killMargin time.Duration
+	scanner    *scanner
+	exited     chan Status
+	gone       chan struct{}       // closed with mu held
+	changed    chan struct{}       // makes poll list the processes now
+	requests   chan syscall.Signal // from SignalAll, except SIGKILL
 
-	mu           sync.Mutex // guards the fields below
-	commandAlive bool       // the command has not been reaped
-	members      *members
+	ending atomic.Bool // SignalAll was called, or a signal delegated
+
+	mu           sync.Mutex     // guards the fields below; never held during a scan
+	commandAlive bool           // the command has not been reaped
 	delegated    bool           // an outer run has delegated a signal to this guardian
-	endSignal    syscall.Signal // the signal of the last SignalAll; 0 if there was none
+	killing      bool           // the job was stopped for SIGKILL
+	endSignal    syscall.Signal // the last signal to all processes; 0 if there was none
 	signalled    map[processID]bool
 }
 
@@ -41,8 +46,10 @@ type polledTree struct {
 func startPolled(c *Command, d Deadline) (tree, error) {
 	p := &polledTree{
 		exited: make(chan Status, 1), gone: make(chan struct{}), changed: make(chan struct{}, 1),
-		commandAlive: true, members: newMembers(c.Marker, listProcesses, hasEnvEntry), signalled: map[processID]bool{},
+		requests: make(chan syscall.Signal, maxSignalRequests), killMargin: cmp.Or(c.KillMargin, time.Second),
+		commandAlive: true, signalled: map[processID]bool{},
 	}
+	known := newMembers(c.Marker, listJobProcesses, hasEnvEntry)
 	if d.Passed(time.Now()) {
 		return nil, ErrOverdue
 	}
@@ -51,11 +58,17 @@ func startPolled(c *Command, d Deadline) (tree, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.members.addRoot(p.pid)
+	root, _ := lookUpProcess(p.pid) // no listing, which could stall before the caller enforces the deadline
+	known.addRoots(root)
+	p.scanner = newScanner(known)
 	go p.reap()
 	go p.poll()
+	go p.serveSignalRequests()
 	return p, nil
 }
+
+// listJobProcesses is replaced by tests.
+var listJobProcesses = listProcesses
 
 func (p *polledTree) reap() {
 	var w syscall.WaitStatus
@@ -96,18 +109,25 @@ func (p *polledTree) poll() {
 // check updates the members, signals the new ones of a job that is ending, and closes Gone if none is left.
 func (p *polledTree) check() {
 	p.mu.Lock()
+	signalled, commandAlive := p.endSignal, p.commandAlive
+	p.mu.Unlock()
+	empty := false
+	found := p.scanner.scan(func(m *members) {
+		if signalled == 0 {
+			m.update()
+		} else {
+			m.search()
+		}
+		empty = !commandAlive && m.confirmEmpty()
+	})
+	p.mu.Lock()
 	defer p.mu.Unlock()
-	if isClosed(p.gone) {
-		return
-	}
-	if p.endSignal == 0 {
-		p.members.update()
-	} else {
-		p.members.search()
-		p.signalLocked(false)
-	}
-	if !p.commandAlive && p.members.confirmEmpty() {
+	switch {
+	case isClosed(p.gone):
+	case empty:
 		close(p.gone)
+	case signalled != 0 && signalled == p.endSignal:
+		p.signalLocked(found, false)
 	}
 }
 
@@ -116,124 +136,27 @@ func (p *polledTree) Exited() <-chan Status              { return p.exited }
 func (p *polledTree) Gone() <-chan struct{}              { return p.gone }
 func (p *polledTree) HasHandler(sig syscall.Signal) bool { return hasHandler(p.pid, sig) }
 
-// Signal sends sig to the command, unless it has exited.
-func (p *polledTree) Signal(sig syscall.Signal) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !p.commandAlive {
-		return nil
-	}
-	p.members.update() // the signal may orphan its children
-	return ignoreESRCH(unix.Kill(p.pid, sig))
-}
-
-// SignalAll sends sig to each process that has not had it, parents first. Processes started later,
-// for example by a cleanup handler, get it when they are orphaned, or at once if it is SIGKILL.
-func (p *polledTree) SignalAll(sig syscall.Signal) { p.signalAll(sig, false) }
-
-func (p *polledTree) signalAll(sig syscall.Signal, delegated bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.delegated = p.delegated || delegated
-	if isClosed(p.gone) || (p.endSignal == sig && p.delegated) || p.endSignal == unix.SIGKILL {
-		return
-	}
-	if p.endSignal != sig {
-		p.endSignal = sig
-		clear(p.signalled)
-	}
-	if sig == unix.SIGKILL { // the lease is about to expire, so leave the slower search to poll
-		p.members.update()
-	} else {
-		p.members.search()
-	}
-	if _, listed := p.members.byPID[p.pid]; p.commandAlive && !listed {
-		unix.Kill(p.pid, sig)
-	}
-	p.signalLocked(true)
-	p.wake()
-}
-
-// signalLocked sends endSignal to the whole job if all is set or it is SIGKILL, and otherwise to new orphans.
-func (p *polledTree) signalLocked(all bool) {
-	table, roots := p.members.table()
-	if p.endSignal != unix.SIGKILL {
-		for parent := range table.children { // a guardian that has a child is ready for delegated signals
-			table.isGuardian[parent] = hasEnvEntry(parent, guardianEnv+"="+pollingMode)
-		}
-	}
-	for _, pid := range roots {
-		p.signalSubtreeLocked(table, pid, all || p.endSignal == unix.SIGKILL)
-	}
-}
-
-// signalSubtreeLocked sends endSignal to pid unless it has had it and, if recursive is set, to its
-// descendants. For a nested run it delegates the signal: see nested.go.
-func (p *polledTree) signalSubtreeLocked(table processTable, pid int, recursive bool) {
-	if id := p.members.byPID[pid].processID; !p.signalled[id] {
-		p.signalled[id] = true
-		switch {
-		case table.isGuardian[pid]:
-			p.markSignalledLocked(table, pid)
-			unix.Kill(pid, portableCarriers[p.endSignal])
-		case table.isNestedRun(pid):
-			recursive = true
-		default:
-			unix.Kill(pid, p.endSignal) // fails for a process that has switched user, which is still waited for
-		}
-		unix.Kill(pid, unix.SIGCONT) // a stopped process must resume in order to exit
-	}
-	if recursive && !table.isGuardian[pid] {
-		for _, child := range table.children[pid] {
-			p.signalSubtreeLocked(table, child, true)
-		}
-	}
-}
-
-// markSignalledLocked keeps the descendants of pid from getting the signal again when they are orphaned.
-func (p *polledTree) markSignalledLocked(table processTable, pid int) {
-	for _, child := range table.children[pid] {
-		p.signalled[p.members.byPID[child].processID] = true
-		p.markSignalledLocked(table, child)
-	}
-}
-
 // Detach closes Gone without waiting for the processes, unless SignalAll was called.
 func (p *polledTree) Detach() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.endSignal == 0 && !isClosed(p.gone) {
+	if !p.ending.Load() && !isClosed(p.gone) {
 		close(p.gone)
 	}
 }
 
 // Children returns the PIDs of all processes of the job, even after Detach.
 func (p *polledTree) Children() []int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.members.search()
-	return slices.Sorted(maps.Keys(p.members.byPID))
+	return slices.Sorted(maps.Keys(p.scanner.scanBriefly((*members).search).byPID))
 }
 
 // remaining returns the start time of each known process, by PID.
 func (p *polledTree) remaining() map[int]int64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	started := map[int]int64{}
-	for pid, member := range p.members.byPID {
+	for pid, member := range p.scanner.lastSnapshot().byPID {
 		started[pid] = member.started
 	}
 	return started
-}
-
-// adopt adds the guardian's remaining processes. It polls at other times, so it may know more.
-func (p *polledTree) adopt(started map[int]int64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.members.refresh(func(id processID) bool {
-		at, known := started[id.pid]
-		return known && at == id.started
-	})
 }
 
 func (p *polledTree) guardedPIDs() []int {

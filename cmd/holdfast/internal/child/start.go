@@ -22,6 +22,10 @@ type Command struct {
 	KillAfter     time.Duration
 	FullKillAfter bool
 
+	// KillMargin is the time from Deadline.Kill to the end of the lease. With polling, SIGKILL waits
+	// for at most half of it for a list of the processes. 0 means a second.
+	KillMargin time.Duration
+
 	// DeathSignal is sent to the command and its descendants as soon as this process dies, even by
 	// SIGKILL, as if the deadline had passed. 0 means none.
 	DeathSignal syscall.Signal

@@ -1,0 +1,133 @@
+//go:build linux && !maclogic
+
+package child
+
+import (
+	"maps"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"holdfast/internal/test/harness"
+)
+
+// stalledListing makes the listings of the jobs that start afterwards wait on request.
+type stalledListing struct {
+	resumed atomic.Pointer[chan struct{}] // nil while listings return
+	waiting atomic.Bool
+}
+
+func newStalledListing(t *testing.T) *stalledListing {
+	l := &stalledListing{}
+	listJobProcesses = func() ([]listedProcess, error) {
+		if resumed := l.resumed.Load(); resumed != nil {
+			l.waiting.Store(true)
+			<-*resumed
+		}
+		return listProcesses()
+	}
+	t.Cleanup(func() { listJobProcesses = listProcesses })
+	return l
+}
+
+// stall returns once a listing waits. The stall ends with the test at the latest.
+func (l *stalledListing) stall(t *testing.T) {
+	l.resumed.Store(new(make(chan struct{})))
+	t.Cleanup(l.resume)
+	harness.Poll(t, "a stalled listing", l.waiting.Load)
+}
+
+func (l *stalledListing) resume() {
+	if resumed := l.resumed.Swap(nil); resumed != nil {
+		close(*resumed)
+	}
+}
+
+// startStalled starts a script that prints a worker's PID, and stalls the listing once that is known.
+func startStalled(t *testing.T, text string) (s *runningScript, p *polledTree, worker int, l *stalledListing) {
+	l = newStalledListing(t)
+	s, job := startTracked(t, polling, text)
+	p, worker = job.(*polledTree), s.readPID()
+	harness.Poll(t, "a listing", func() bool { return p.remaining()[worker] != 0 })
+	l.stall(t)
+	return s, p, worker, l
+}
+
+func TestStalledListingDelaysNoSignal(t *testing.T) {
+	s, p, worker, l := startStalled(t, `trap 'echo command >&9' USR1; trap '' TERM; (trap - TERM; exec env --default-signal `+reporter+`) & while :; do wait; done`)
+	s.Signal(unix.SIGUSR1)
+	s.wantLine("command")
+	s.SetDeadline(Deadline{})
+	s.SignalAll(unix.SIGTERM)
+	s.wantLine("TERM")
+	if len(s.Children()) < 2 {
+		t.Errorf("the known processes are %v", s.Children())
+	}
+	s.SetDeadline(Deadline{Kill: time.Now()})
+	s.awaitStatus()
+	harness.Poll(t, "the worker's end", func() bool { return !isRunning(worker) })
+	if isClosed(p.Gone()) {
+		t.Error("the job counts as gone without a listing")
+	}
+	l.resume()
+	s.wantGone()
+}
+
+// The late worker has no marker, so only a listing from before its parent's end can find it.
+func TestKillStopsTheJobUntilItIsListed(t *testing.T) {
+	s, p, worker, l := startStalled(t, `trap 'env -i sleep 100 & echo $! >&9' USR1; sleep 100 & echo $! >&9; while :; do wait; done`)
+	unix.Kill(p.pid, unix.SIGUSR1)
+	late := s.readPID()
+	defer unix.Kill(late, unix.SIGKILL)
+	p.killMargin = time.Hour
+	go p.SignalAll(unix.SIGKILL)
+	harness.Poll(t, "the known processes to stop", func() bool { return statOf(p.pid).State == "T" && statOf(worker).State == "T" })
+	p.signalAll(unix.SIGTERM, false)
+	if state := statOf(worker).State; state != "T" {
+		t.Errorf("another signal has put the worker into state %q", state)
+	}
+	l.resume()
+	s.wantGone()
+	if isRunning(late) || isRunning(worker) {
+		t.Errorf("the late worker runs: %t; the known one: %t", isRunning(late), isRunning(worker))
+	}
+}
+
+func TestStalledListingSparesAReusedPID(t *testing.T) {
+	stranger, strangersJob := startTracked(t, polling, `echo $$ >&9; exec sleep 100`)
+	pid := stranger.readPID()
+	s, p, worker, _ := startStalled(t, `sleep 100 & echo $! >&9; wait`)
+	old := *p.scanner.lastSnapshot()
+	old.byPID = maps.Clone(old.byPID)
+	old.byPID[pid] = listedProcess{processID{pid, 1}, 1}
+	old.roots, old.listedAt = append(old.roots, pid), old.listedAt.Add(-maxSnapshotAge)
+	p.scanner.mu.Lock()
+	p.scanner.last = &old
+	p.scanner.mu.Unlock()
+	s.SignalAll(unix.SIGKILL)
+	harness.Poll(t, "the worker's end", func() bool { return !isRunning(worker) })
+	if state := statOf(pid).State; state == "T" {
+		t.Error("the stranger was stopped")
+	}
+	strangersJob.Signal(unix.SIGHUP)
+	if status := stranger.awaitStatus(); status.Signal != unix.SIGHUP {
+		t.Errorf("the stranger has ended with %+v", status)
+	}
+}
+
+func TestDeadlineAppliesIfTheFirstListingStalls(t *testing.T) {
+	listings, resumed := 0, make(chan struct{})
+	listJobProcesses = func() ([]listedProcess, error) {
+		if listings++; listings > 1 { // the first is from before the start
+			<-resumed
+		}
+		return listProcesses()
+	}
+	defer func() { listJobProcesses = listProcesses }()
+	s, job := startTracked(t, polling, "exec sleep 100")
+	defer close(resumed)
+	s.SetDeadline(Deadline{Kill: time.Now()})
+	harness.Poll(t, "the command's end", func() bool { return !isRunning(job.commandPID()) })
+}
