@@ -171,3 +171,28 @@ func TestRecoveryAbandonsAHangingRequest(t *testing.T) {
 	}, true`)
 	b.WaitUntil("window.abandoned && " + jsSaysHealthy)
 }
+
+// A paused page and a background tab do not probe the node, even while a request hangs.
+func TestUnwatchedPageDoesNotProbe(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	tabs := map[string]browserTab{}
+	for name, jsStopWatching := range map[string]string{
+		"paused page": `document.getElementById("pause").click()`, "background tab": jsToggleBackground,
+	} {
+		b := openTab(t, s)
+		b.Visit("/ui/events?kind=grant&prefix=idle/") // gets no pushes
+		b.WaitUntil(jsPageReady)
+		evalJS[bool](b, `window.requests = 0, window.seconds = 0, window.fetch = () => {
+			if (requests++ === 0) `+jsStopWatching+`, setInterval(() => seconds++, 1000);
+			return new Promise(() => {});
+		}, document.dispatchEvent(new Event("visibilitychange"))`)
+		tabs[name] = b
+	}
+	for name, b := range tabs {
+		b.WaitUntil("seconds >= 5") // a probe is due after 4
+		if n := evalJS[int](b, "requests - 1"); n != 0 {
+			t.Errorf("a %s made %d more requests", name, n)
+		}
+	}
+}
