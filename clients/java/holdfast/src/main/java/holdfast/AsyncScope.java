@@ -79,7 +79,7 @@ final class AsyncScope<T extends @Nullable Object> {
     }
 
     private void finish(Grant grant, @Nullable Throwable releaseError) {
-        Throwable error = workError instanceof RuntimeException thrown ? HoldfastException.ofWork(thrown, grant.hold) : workError;
+        Throwable error = workError instanceof Exception thrown ? HoldfastException.ofWork(thrown, grant.hold) : workError;
         if (releaseError != null && (error == null || Scopes.replaces(releaseError, error, grant))) {
             result.completeExceptionally(releaseError);
         } else if (error != null) {

@@ -35,12 +35,13 @@ final class Block {
         return false;
     }
 
+    @SuppressWarnings("unchecked") // a checked exception keeps its class
     <T extends @Nullable Object, E extends Exception> T run(Holdfast.Computation<T, E> work) throws E {
         try {
             enter();
             return work.call(hold.grant);
-        } catch (RuntimeException e) {
-            throw HoldfastException.ofWork(e, hold);
+        } catch (Exception e) {
+            throw (E) HoldfastException.ofWork(e, hold);
         } finally {
             exit();
         }

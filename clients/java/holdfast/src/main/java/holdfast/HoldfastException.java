@@ -1,6 +1,7 @@
 package holdfast;
 
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
 import org.jspecify.annotations.Nullable;
 
 /** The base of the client's exceptions. No message contains an auth token, a ticket or a fencing token. */
@@ -33,21 +34,22 @@ public abstract class HoldfastException extends RuntimeException {
 
     /**
      * Returns the exception to report if {@code thrown} has ended the work under {@code hold}. After the failed release of another
-     * lock that work is not done, so the failure becomes a plain error of its kind, also inside the exception of a {@code join}.
-     * The original is not the cause, because frameworks select a handler by the causes too.
+     * lock that work is not done, so the failure becomes a plain error of its kind, also inside the exception of a {@code join}
+     * or {@code get}. The original is not the cause, because frameworks select a handler by the causes too.
      */
-    static RuntimeException ofWork(RuntimeException thrown, Hold hold) {
+    static Exception ofWork(Exception thrown, Hold hold) {
         boolean joined = thrown.getClass() == CompletionException.class;
-        Throwable error = joined ? thrown.getCause() : thrown;
+        boolean wrapped = joined || thrown.getClass() == ExecutionException.class;
+        Throwable error = wrapped ? thrown.getCause() : thrown;
         if (!(error instanceof HoldfastException failure) || !failure.isReleaseFailure() || failure.released == hold) {
             return thrown;
         }
         HoldfastException plain = failure.ofSameKind("a failed release has ended the work: " + failure.getMessage());
         plain.addSuppressed(failure);
-        if (!joined) {
+        if (!wrapped) {
             return plain;
         }
-        CompletionException wrapper = new CompletionException(plain);
+        Exception wrapper = joined ? new CompletionException(plain) : new ExecutionException(plain);
         for (Throwable suppressed : thrown.getSuppressed()) {
             wrapper.addSuppressed(suppressed);
         }

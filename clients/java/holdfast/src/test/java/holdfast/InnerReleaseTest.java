@@ -11,6 +11,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.time.Duration;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -95,6 +96,13 @@ class InnerReleaseTest extends TryTestBase {
         }));
         assertUnfinished(NoActiveException.class, assertInstanceOf(HoldfastException.class, error.getCause()));
         assertSame(ofCleanup, error.getSuppressed()[0]);
+    }
+
+    @Test
+    void failureFromGetStaysAnExecutionException() {
+        ExecutionException error = assertThrows(ExecutionException.class,
+                () -> client.withLock(key, outer -> relayed.withLockAsync(key + "-inner", inner -> completedFuture(inOutage(inner))).get()));
+        assertUnfinished(NoActiveException.class, assertInstanceOf(HoldfastException.class, error.getCause()));
     }
 
     @ParameterizedTest
