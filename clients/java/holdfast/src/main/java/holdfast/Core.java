@@ -27,6 +27,7 @@ final class Core implements Loop.Driver {
     final Holds holds = new Holds();
     final Events events;
     final Pool pool;
+    volatile long closeWait = 30 * SECOND; // what is left of the wait for the grants that delay a close
 
     private final Set<Call<?>> calls = new LinkedHashSet<>();
     private final CompletableFuture<Boolean> terminated = new CompletableFuture<>();
@@ -111,6 +112,15 @@ final class Core implements Loop.Driver {
 
     private static boolean continuesInClose(Call<?> call) {
         return call.closeDelay() > 0 || call instanceof HoldCall; // which ends with its hold
+    }
+
+    /** For any thread. Spends {@link #closeWait} until no grant delays a close. */
+    void prepareClose() {
+        long deadline = System.nanoTime() + closeWait;
+        CompletableFuture<Boolean> ready = new CompletableFuture<>();
+        loop.execute(() -> holds.whenNoneDelaysClose(() -> ready.complete(true)));
+        Parking.uninterruptibly(CompletableFuture.anyOf(ready, terminated), closeWait);
+        closeWait = Math.max(deadline - System.nanoTime(), 0);
     }
 
     /** For any thread. Waits up to {@code limit} for the grants that delay it, and returns when the connections are closed. */

@@ -22,6 +22,8 @@ final class Holds {
 
     private final Map<String, Entry> byKey = new HashMap<>();
     private final List<Hold> all = new ArrayList<>(); // which can be walked without allocation
+    private final List<Runnable> awaitingClose = new ArrayList<>();
+    private int delayingClose;
     private volatile int count;
 
     void add(Hold hold) {
@@ -29,6 +31,9 @@ final class Holds {
             all.add(hold);
             hold.index = all.size() - 1;
             count = all.size();
+            if (hold.ticket.spec.delaysClose) {
+                delayingClose++;
+            }
         }
         byKey.computeIfAbsent(hold.ticket.key, key -> new Entry()).holds.add(hold);
     }
@@ -43,6 +48,10 @@ final class Holds {
         all.remove(all.size() - 1);
         hold.index = -1;
         count = all.size();
+        if (hold.ticket.spec.delaysClose) {
+            delayingClose--;
+            runAwaitingClose();
+        }
         Entry entry = byKey.get(hold.ticket.key);
         if (entry != null && entry.holds.remove(hold) && entry.holds.isEmpty()) {
             byKey.remove(hold.ticket.key);
@@ -91,6 +100,18 @@ final class Holds {
             task.run();
         } else if (entry.deferred.size() < MAX_DEFERRED) {
             entry.deferred.add(task);
+        }
+    }
+
+    /** Runs a task now, or when the last hold that delays a close has ended. */
+    void whenNoneDelaysClose(Runnable task) {
+        awaitingClose.add(task);
+        runAwaitingClose();
+    }
+
+    private void runAwaitingClose() {
+        while (delayingClose == 0 && !awaitingClose.isEmpty()) {
+            awaitingClose.remove(0).run();
         }
     }
 

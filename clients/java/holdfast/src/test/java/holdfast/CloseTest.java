@@ -46,6 +46,36 @@ class CloseTest extends ServerTestBase {
     }
 
     @Test
+    void prepareCloseWaitsForGrantsThatDelayItAndKeepsServing() throws Exception {
+        Grant first = client.acquire(key, DEFAULTS.delayClose());
+        Grant plain = client.acquire(key + "-plain");
+        Future<?> preparing = inThread(Executors.callable(client::prepareClose));
+        Grant second = client.acquire(key + "-new", DEFAULTS.delayClose());
+        first.close();
+        assertThrows(TimeoutException.class, () -> preparing.get(50, MILLISECONDS));
+        second.close();
+        preparing.get(20, SECONDS);
+        assertTrue(plain.isHeld());
+    }
+
+    @Test
+    void prepareCloseAndCloseShareTheWait() throws Exception {
+        Grant grant = client.acquire(key, DEFAULTS.delayClose());
+        grant.hold.core.closeWait = 100 * Time.MILLI;
+        client.prepareClose();
+        assertTrue(grant.isHeld());
+        assertEquals(0, grant.hold.core.closeWait);
+        inThread(Executors.callable(client::close)).get(20, SECONDS);
+        assertFalse(grant.isHeld());
+    }
+
+    @Test
+    void prepareCloseOfAClosedClientReturns() throws Exception {
+        client.close();
+        inThread(Executors.callable(client::prepareClose)).get(20, SECONDS);
+    }
+
+    @Test
     void warningIsLoggedInAShutdownHook() throws Exception {
         Process program = Jvm.command(List.of(), Exiting.class, server.address(0), key).start();
         String output = new String(program.getInputStream().readAllBytes(), UTF_8);

@@ -22,7 +22,7 @@ import org.springframework.core.env.ConfigurableEnvironment;
 
 /** Provides the client, unless the application has its own, and its metrics if Micrometer is present. */
 @AutoConfiguration
-@ImportRuntimeHints(PropertyHints.class)
+@ImportRuntimeHints({PropertyHints.class, LateClose.Hints.class})
 public final class HoldfastAutoConfiguration {
     private static final String INTERNAL = "holdfast.spring.boot."; // keeps bean names apart from the application's
 
@@ -38,9 +38,9 @@ public final class HoldfastAutoConfiguration {
         return builder.build();
     }
 
-    @Bean(INTERNAL + "shutdownOrder")
-    static BeanFactoryPostProcessor shutdownOrder(ConfigurableApplicationContext context) {
-        return beans -> ShutdownOrder.install(context, beans);
+    @Bean(INTERNAL + "lateClose")
+    static BeanFactoryPostProcessor lateClose(ConfigurableApplicationContext context) {
+        return beans -> LateClose.install(context, beans);
     }
 
     /** Spring reads a nested class before the methods above, so the condition does not see the starter's client. */

@@ -15,7 +15,7 @@ import org.springframework.context.support.GenericApplicationContext;
 /** What Spring's AOT step writes for a native image. */
 class NativeHintsTest {
     @Test
-    void hintsNameTheProperties(@TempDir Path output) throws Exception {
+    void hintsNameThePropertiesAndTheDestroyMethod(@TempDir Path output) throws Exception {
         Settings settings = Settings.builder().groupId("app").artifactId("app").sourceOutput(output.resolve("sources"))
                 .resourceOutput(output.resolve("resources")).classOutput(output.resolve("classes")).build();
         new ContextAotProcessor(NativeHintsTest.class, settings) {
@@ -31,5 +31,6 @@ class NativeHintsTest {
         for (Class<?> type : List.of(HoldfastProperties.class, HoldfastProperties.Ssl.class)) {
             assertTrue(hints.contains('"' + type.getName() + '"'), type.getName());
         }
+        assertTrue(hints.contains("\"prepareClose\""));
     }
 }

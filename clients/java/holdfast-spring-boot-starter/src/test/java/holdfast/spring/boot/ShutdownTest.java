@@ -11,21 +11,22 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import holdfast.ClosedException;
 import holdfast.Grant;
 import holdfast.Holdfast;
-import holdfast.testing.Cluster;
+import holdfast.LockOptions;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
 import java.util.List;
-import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
+import java.util.function.Supplier;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.beans.factory.DisposableBean;
+import org.springframework.beans.factory.InitializingBean;
 import org.springframework.beans.factory.support.BeanDefinitionRegistry;
 import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
 import org.springframework.boot.autoconfigure.task.TaskExecutionAutoConfiguration;
@@ -35,6 +36,7 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.DependsOn;
 import org.springframework.context.annotation.Lazy;
 import org.springframework.context.annotation.Primary;
+import org.springframework.context.annotation.Scope;
 import org.springframework.context.event.ContextClosedEvent;
 import org.springframework.context.event.ContextRefreshedEvent;
 import org.springframework.context.event.EventListener;
@@ -145,65 +147,144 @@ class ShutdownTest extends ApplicationTestBase {
         }
     }
 
-    /** Its beans are created in the order of their methods. Each records its end, and whether the client was open then. */
+    /** Its subclasses' beans record their ends. They are created in the order of their methods, and before the starter's client. */
     @ImportAutoConfiguration(HoldfastAutoConfiguration.class)
-    static class Bystanders {
+    abstract static class Recording {
         final List<String> ended = new CopyOnWriteArrayList<>();
-        Grant grant;
 
+        DisposableBean recorder(String name) {
+            return () -> ended.add(name);
+        }
+
+        Executor recordingExecutor() {
+            return new ThreadPoolTaskExecutor() {
+                @Override
+                public void destroy() {
+                    ended.add("executor");
+                    super.destroy();
+                }
+            };
+        }
+    }
+
+    static class Bystanders extends Recording {
         @Bean
         DisposableBean older() {
-            return () -> record("older");
+            return recorder("older");
         }
 
         @Bean
         Executor executor() {
-            return new ThreadPoolTaskExecutor() {
+            return recordingExecutor();
+        }
+
+        @Bean
+        DisposableBean dataSource() {
+            return recorder("dataSource");
+        }
+
+        @Bean
+        @DependsOn("holdfast")
+        DisposableBean service() {
+            return recorder("service");
+        }
+    }
+
+    static class LazyProxy extends Recording {
+        Supplier<String> proxy;
+
+        @Bean
+        DisposableBean older(@Lazy Supplier<String> target) {
+            proxy = target;
+            return recorder("older");
+        }
+
+        @Bean
+        Executor executor() {
+            return recordingExecutor();
+        }
+
+        @Bean
+        Supplier<String> target() {
+            return () -> "";
+        }
+
+        @Bean
+        ApplicationListener<ContextRefreshedEvent> firstUse() {
+            return event -> proxy.get();
+        }
+    }
+
+    /** Like a bean that calls an {@code @Async} method in its {@code @PostConstruct}. */
+    static class ExecutorFetchedInInit extends Recording {
+        interface Poller extends InitializingBean, DisposableBean {}
+
+        @Bean
+        Poller poller(ApplicationContext context) {
+            return new Poller() {
+                @Override
+                public void afterPropertiesSet() {
+                    context.getBean("executor");
+                }
+
                 @Override
                 public void destroy() {
-                    record("executor");
-                    super.destroy();
+                    ended.add("poller");
                 }
             };
         }
 
         @Bean
-        DisposableBean newer() {
-            return () -> record("newer");
-        }
-
-        @Bean
-        DisposableBean newest() {
-            return () -> record("newest");
-        }
-
-        void record(String name) {
-            ended.add(name + (grant.isHeld() ? " before" : " after"));
+        Executor executor() {
+            return recordingExecutor();
         }
     }
 
-    static class OwnClients {
+    static class BeanThatAClientNeeds extends Recording {
         @Bean
-        DisposableBean network(Bystanders bystanders) {
-            return () -> bystanders.record("network");
+        Executor executor() {
+            return recordingExecutor();
         }
 
         @Bean
-        @DependsOn("network")
-        DisposableBean tunnel(Bystanders bystanders) {
-            return () -> bystanders.record("tunnel");
+        DisposableBean needed() {
+            return recorder("needed");
         }
 
         @Bean
-        @DependsOn("executor")
-        Holdfast first() {
+        @DependsOn("needed")
+        Holdfast ownClient() {
+            return server.builder().build();
+        }
+    }
+
+    @ImportAutoConfiguration(HoldfastAutoConfiguration.class)
+    static class DestroyMethods {
+        Runnable onDestroy = () -> {};
+
+        @Bean
+        DisposableBean older() {
+            return () -> onDestroy.run();
+        }
+
+        @Bean(destroyMethod = "close")
+        Holdfast named() {
+            return server.builder().build();
+        }
+
+        @Bean(destroyMethod = "closeNow")
+        Holdfast other() {
+            return server.builder().build();
+        }
+
+        @Bean(destroyMethod = "")
+        Holdfast none() {
             return server.builder().build();
         }
 
         @Bean
-        @Primary
-        @DependsOn({"executor", "tunnel"})
-        Holdfast second() {
+        @Scope("prototype")
+        Holdfast prototype() {
             return server.builder().build();
         }
     }
@@ -264,14 +345,67 @@ class ShutdownTest extends ApplicationTestBase {
     }
 
     @Test
-    void otherBeansKeepTheirOrder() throws Exception {
-        assertEquals(List.of("newest before", "newer before", "executor before", "older after"), endsOf(Bystanders.class));
+    void otherBeansKeepTheirOrder() {
+        assertEquals(List.of("service", "dataSource", "executor", "older"), endsOf(Bystanders.class));
     }
 
     @Test
-    void ownClientsCloseBeforeTheBeansTheyNeed() throws Exception {
-        assertEquals(List.of("newest before", "newer before", "executor before", "tunnel after", "network after", "older after"),
-                endsOf(Bystanders.class, OwnClients.class));
+    void beanWithALazyProxyKeepsItsPlace() {
+        assertEquals(List.of("executor", "older"), endsOf(LazyProxy.class));
+    }
+
+    @Test
+    void beansKeepTheirOrderIfCircularReferencesAreAllowed() {
+        assertEquals(List.of("poller", "executor"), endsOf(ExecutorFetchedInInit.class, "spring.main.allow-circular-references=true"));
+    }
+
+    @Test
+    void beanThatAClientNeedsKeepsItsPlace() {
+        assertEquals(List.of("needed", "executor"), endsOf(BeanThatAClientNeeds.class));
+    }
+
+    @Test
+    void olderBeansOutliveAJobWhoseLockDelaysTheClose() throws Exception {
+        Thread closer = Thread.currentThread();
+        List<String> ended;
+        CompletableFuture<Void> job;
+        try (var application = start(Bystanders.class)) {
+            ended = application.getBean(Bystanders.class).ended;
+            Grant grant = application.getBean(Holdfast.class).acquire("job-" + System.nanoTime(), LockOptions.defaults().delayClose());
+            job = CompletableFuture.runAsync(() -> {
+                await("the end of the client's dependents", () -> ended.contains("service"));
+                await("the wait for the lock", () -> closer.getState() == Thread.State.TIMED_WAITING || ended.contains("dataSource"));
+                ended.add("job");
+                grant.close();
+            });
+        }
+        job.get(20, SECONDS);
+        assertEquals(List.of("service", "job", "dataSource", "executor", "older"), ended);
+    }
+
+    @Test
+    void onlyACloseIsPostponed() throws Exception {
+        List<Boolean> held = new CopyOnWriteArrayList<>();
+        try (var application = start(DestroyMethods.class); Holdfast none = application.getBean("none", Holdfast.class)) {
+            Grant ofNamed = application.getBean("named", Holdfast.class).acquire("named");
+            Grant ofOther = application.getBean("other", Holdfast.class).acquire("other");
+            application.getBean(DestroyMethods.class).onDestroy = () -> held.addAll(List.of(ofNamed.isHeld(), ofOther.isHeld()));
+            assertTimeout(Duration.ofSeconds(30), application::close);
+            assertEquals(List.of(true, false), held);
+            assertFalse(ofNamed.isHeld());
+            none.withLock("none", grant -> { });
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"named", "prototype"})
+    void clientThatIsDestroyedAloneClosesAtOnce(String name) {
+        try (var application = start(DestroyMethods.class)) {
+            application.getBean("none", Holdfast.class).close();
+            Holdfast client = application.getBean(name, Holdfast.class);
+            application.getBeanFactory().destroyBean(name, client);
+            assertThrows(ClosedException.class, () -> client.acquire("closed"));
+        }
     }
 
     @Test
@@ -314,12 +448,9 @@ class ShutdownTest extends ApplicationTestBase {
         }
     }
 
-    private static List<String> endsOf(Class<?> source, Class<?>... more) throws InterruptedException {
-        Map<String, Object> variables = Map.of("HOLDFAST_ADDRS", server.address(0), "HOLDFAST_AUTH_TOKEN", Cluster.TOKEN);
-        try (var application = builder(source, variables).sources(more).run()) {
-            Bystanders bystanders = application.getBean(Bystanders.class);
-            bystanders.grant = application.getBean(Holdfast.class).acquire("order-" + System.nanoTime());
-            return bystanders.ended;
+    private static List<String> endsOf(Class<? extends Recording> source, String... properties) {
+        try (var application = start(source, properties)) {
+            return application.getBean(source).ended;
         }
     }
 

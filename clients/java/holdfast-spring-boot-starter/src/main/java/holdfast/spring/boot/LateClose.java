@@ -1,0 +1,98 @@
+package holdfast.spring.boot;
+
+import holdfast.Holdfast;
+import java.util.List;
+import java.util.Queue;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import org.jspecify.annotations.Nullable;
+import org.springframework.aot.hint.ExecutableMode;
+import org.springframework.aot.hint.RuntimeHints;
+import org.springframework.aot.hint.RuntimeHintsRegistrar;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.beans.factory.config.DestructionAwareBeanPostProcessor;
+import org.springframework.beans.factory.support.AbstractBeanDefinition;
+import org.springframework.beans.factory.support.DefaultSingletonBeanRegistry;
+import org.springframework.beans.factory.support.MergedBeanDefinitionPostProcessor;
+import org.springframework.beans.factory.support.RootBeanDefinition;
+import org.springframework.boot.context.event.ApplicationStartedEvent;
+import org.springframework.context.ApplicationListener;
+import org.springframework.context.ConfigurableApplicationContext;
+
+/**
+ * Closes the clients after the other beans, so that the work that Spring waits for keeps its locks. At a client's own place in Spring's
+ * order, {@link Holdfast#prepareClose} only waits for the jobs that delay it, which may use older beans. No other bean changes its place.
+ *
+ * <p>Dependencies between the beans would create the client early, or form a cycle with one that needs an executor.
+ */
+final class LateClose implements MergedBeanDefinitionPostProcessor, DestructionAwareBeanPostProcessor, ApplicationListener<ApplicationStartedEvent> {
+    private static final String DESTROY_METHOD = "prepareClose";
+
+    /** Lets a native image call the destroy method. */
+    static final class Hints implements RuntimeHintsRegistrar {
+        @Override
+        public void registerHints(RuntimeHints hints, @Nullable ClassLoader loader) {
+            hints.reflection().registerType(Holdfast.class, type -> type.withMethod(DESTROY_METHOD, List.of(), ExecutableMode.INVOKE));
+        }
+    }
+
+    private final ConfigurableApplicationContext context;
+    private final Set<String> takenOver = ConcurrentHashMap.newKeySet();
+    private final Queue<Holdfast> postponed = new ConcurrentLinkedQueue<>();
+    private volatile boolean started;
+
+    private LateClose(ConfigurableApplicationContext context) {
+        this.context = context;
+    }
+
+    /** It is no bean, because a client can be created before the post-processors that are beans. */
+    static void install(ConfigurableApplicationContext context, ConfigurableListableBeanFactory beans) {
+        if (beans instanceof DefaultSingletonBeanRegistry registry) {
+            LateClose lateClose = new LateClose(context);
+            registry.registerDisposableBean(LateClose.class.getName(), lateClose::closePostponed); // the oldest is destroyed last
+            beans.addBeanPostProcessor(lateClose);
+            context.addApplicationListener(lateClose);
+        }
+    }
+
+    /** The wait is a destroy method, so that it follows every post-processor: that of a test closes the client at once. */
+    @Override
+    public void postProcessMergedBeanDefinition(RootBeanDefinition definition, Class<?> type, String name) {
+        if (type == Holdfast.class && definition.isSingleton() && endsWithClose(definition)) {
+            definition.setDestroyMethodName(DESTROY_METHOD);
+            takenOver.add(name);
+        }
+    }
+
+    private static boolean endsWithClose(RootBeanDefinition definition) {
+        String method = definition.getDestroyMethodName();
+        return method == null || method.equals(AbstractBeanDefinition.INFER_METHOD) || method.equals("close");
+    }
+
+    @Override
+    public void onApplicationEvent(ApplicationStartedEvent event) {
+        started = true;
+    }
+
+    @Override
+    public boolean requiresDestruction(Object bean) {
+        return bean instanceof Holdfast;
+    }
+
+    @Override
+    public void postProcessBeforeDestruction(Object bean, String name) {
+        if (bean instanceof Holdfast client && takenOver.contains(name)) {
+            boolean applicationEnds = context.isClosed() || !started; // a failed start does not close the context
+            if (applicationEnds) {
+                postponed.add(client);
+            } else {
+                client.close();
+            }
+        }
+    }
+
+    private void closePostponed() {
+        postponed.forEach(Holdfast::close);
+    }
+}
