@@ -241,3 +241,16 @@ func TestInterruptJustAfterTheExitKeepsTheJob(t *testing.T) {
 		})
 	}
 }
+
+// If Gone came first, a failed command would count as a success. A select picks at random, hence the loop.
+func TestExitIsHandledBeforeTheJobIsGone(t *testing.T) {
+	job := &fakeJob{exited: make(chan child.Status, 1), gone: make(chan struct{})}
+	close(job.gone)
+	r := &runner{process: job}
+	for range 100 {
+		job.exited <- child.Status{Code: 3}
+		if got := r.nextEvent(supervise.NewJob(&r.options, time.Now()), job.gone); got != (supervise.Exited{Code: 3}) {
+			t.Fatalf("the first event is %#v; want the exit", got)
+		}
+	}
+}

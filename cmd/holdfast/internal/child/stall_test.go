@@ -4,8 +4,10 @@ package child
 
 import (
 	"maps"
+	"math"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -130,4 +132,35 @@ func TestDeadlineAppliesIfTheFirstListingStalls(t *testing.T) {
 	defer close(resumed)
 	s.SetDeadline(Deadline{Kill: time.Now()})
 	harness.Poll(t, "the command's end", func() bool { return !isRunning(job.commandPID()) })
+}
+
+// Only a new listing shows the children that a signal may orphan, so an old stall must not count.
+func TestScannerListsAgainAfterAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, resumed := newScanner(&members{}), make(chan struct{})
+		s.scanBriefly(func(*members) { <-resumed })
+		began := time.Now()
+		if s.scanBriefly(func(*members) {}); time.Since(began) != 0 {
+			t.Error("a second call has waited for the same stall")
+		}
+		close(resumed)
+		synctest.Wait()
+		listed := false
+		if s.scanBriefly(func(*members) { listed = true }); !listed {
+			t.Error("the last snapshot is used although the stall is over")
+		}
+	})
+}
+
+func TestStalledKillTakesHalfOfTheMargin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const margin = 100 * time.Millisecond
+		began := time.Now()
+		p := &polledTree{pid: math.MaxInt32, killMargin: margin, scanner: newScanner(&members{})}
+		p.scanner.turn <- struct{}{} // a scan that never ends
+		p.SignalAll(unix.SIGKILL)
+		if took := time.Since(began); took != margin/2 {
+			t.Errorf("SIGKILL has waited for %v; want %v", took, margin/2)
+		}
+	})
 }
