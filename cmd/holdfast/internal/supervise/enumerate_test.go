@@ -27,7 +27,7 @@ func allOptions(p Platform) map[string]*Options {
 	for _, loss := range []Options{
 		{OnLost: OnLostTerm, KillAfter: 5 * time.Second},
 		{OnLost: OnLostTerm, KillAfter: 17 * time.Second, KillAfterGiven: true},
-		{OnLost: OnLostKill, KillAfter: 5 * time.Second},
+		{OnLost: OnLostKill, KillAfter: 9 * time.Second}, // after --max-hold, that outlasts the lease
 		{OnLost: OnLostIgnore, KillAfter: 5 * time.Second},
 	} {
 		for _, maxHold := range []time.Duration{0, 22 * time.Second} {
@@ -175,6 +175,9 @@ func (w *world) checkReasonForSignal() {
 		}
 	}
 	w.leaseSignalled = w.leaseSignalled || leaseIsShort
+	if margin, until := o.Schedule.KillAtRemaining, min(w.until[0], w.until[1]); margin > 0 && until-w.now <= 2*margin {
+		w.signalledBefore = until
+	}
 }
 
 // checkAfter requires that a request to stop which has killed the command reaches its worker.
@@ -195,8 +198,11 @@ func (w *world) checkExit(got Exit) {
 	case w.status.Signal != 0:
 		want = ExitSignalBase + int(w.status.Signal)
 	}
-	// A job that another reason was ending counts as lost if it reached the end of its lease.
-	cutShort := w.job.termination.cause != noCause && w.job.termination.abortErr != nil && w.killTime() <= w.now && w.now >= lease-2*time.Second
-	w.require(got.Code == want || (cutShort && got.Code == ExitLost), "exit code %d, want %d", got.Code, want)
+	// A job that another reason was ending counts as lost if it reached the end of its lease, unless
+	// run learns of an extension first.
+	if w.signalledBefore != 0 && (got.Code == ExitLost || w.signalledBefore == min(w.until[0], w.until[1])) {
+		want = ExitLost
+	}
+	w.require(got.Code == want, "exit code %d, want %d", got.Code, want)
 	w.require((got.Err != nil) == (got.Code == ExitLost || got.Code == ExitMaxHold), "exit code %d with the message %v", got.Code, got.Err)
 }

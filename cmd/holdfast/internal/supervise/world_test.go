@@ -64,6 +64,7 @@ type world struct {
 	byItself                              bool          // the command has exited in a way that may leave its worker
 	crashedAt                             time.Duration // when a signal that asks nothing killed the command
 	maxHoldPassed, leaseSignalled         bool
+	signalledBefore                       time.Duration // the end of the lease, if the guardian sent a signal just before it
 	exited                                bool
 
 	violation string
