@@ -54,6 +54,10 @@ final class Acquire extends Call<Grant> {
         return run();
     }
 
+    boolean isTryThatDelaysClose() {
+        return spec.delaysClose && spec.maxWait == 0;
+    }
+
     private boolean waitsForCaller() {
         return Block.excludes(core, ticket) || core.thread().excludes(ticket);
     }

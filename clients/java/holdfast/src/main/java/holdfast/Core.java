@@ -36,6 +36,7 @@ final class Core implements Loop.Driver {
     private long drainUntil = FOREVER; // set by close: until when it waits for grants
     private long drainedAt = FOREVER; // from when it waits only for cleanup
     private long nextShortageWarning;
+    private boolean closePrepared;
     private boolean stopped;
     private volatile boolean sweepDue;
 
@@ -96,7 +97,7 @@ final class Core implements Loop.Driver {
     /** Returns why the call cannot start, or null. Releases and other cleanup are accepted for as long as possible. */
     @Nullable HoldfastException register(Call<?> call) {
         boolean cleanup = call.closeDelay() > 0;
-        if (stopped || (drainUntil != FOREVER && !continuesInClose(call))) {
+        if (stopped || (drainUntil != FOREVER && !continuesInClose(call)) || (closePrepared && startsAJob(call))) {
             return closed(call.name());
         }
         if (calls.size() >= (cleanup ? 2 * MAX_CALLS : MAX_CALLS)) {
@@ -114,11 +115,20 @@ final class Core implements Loop.Driver {
         return call.closeDelay() > 0 || call instanceof HoldCall; // which ends with its hold
     }
 
+    /** Returns whether the call is a try for a grant that delays a close, as ShedLock makes for each run of a job. */
+    private static boolean startsAJob(Call<?> call) {
+        return call instanceof Acquire acquire && acquire.isTryThatDelaysClose();
+    }
+
     /** For any thread. Spends {@link #closeWait} until no grant delays a close. */
     void prepareClose() {
         long deadline = System.nanoTime() + closeWait;
         CompletableFuture<Boolean> ready = new CompletableFuture<>();
-        loop.execute(() -> holds.whenNoneDelaysClose(() -> ready.complete(true)));
+        loop.execute(() -> {
+            closePrepared = true;
+            failCalls(Core::startsAJob);
+            holds.whenNoneDelaysClose(() -> ready.complete(true));
+        });
         Parking.uninterruptibly(CompletableFuture.anyOf(ready, terminated), closeWait);
         closeWait = Math.max(deadline - System.nanoTime(), 0);
     }

@@ -58,6 +58,15 @@ class CloseTest extends ServerTestBase {
         assertTrue(plain.isHeld());
     }
 
+    /** A scheduler that still runs would start a job for which nothing has waited. */
+    @Test
+    void prepareCloseRefusesOnlyTheTriesThatWouldDelayTheClose() throws Exception {
+        client.prepareClose();
+        assertThrows(ClosedException.class, () -> client.tryAcquire(key, DEFAULTS.delayClose()));
+        client.tryAcquire(key).orElseThrow().close();
+        client.acquire(key, DEFAULTS.delayClose()).close();
+    }
+
     @Test
     void prepareCloseAndCloseShareTheWait() throws Exception {
         Grant grant = client.acquire(key, DEFAULTS.delayClose());
