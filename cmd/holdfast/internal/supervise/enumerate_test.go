@@ -147,6 +147,9 @@ func (w *world) checkState() {
 	w.require(w.gone() || w.killSent || !w.lossHandled || o.OnLost != OnLostKill, "--on-lost kill does not kill at once")
 	w.require(terminated || o.MaxHold == 0 || w.now < o.MaxHold, "the job continues after --max-hold")
 	w.require(terminated || !w.mustEndAfterCrash() || w.now < w.crashedAt+settleDelay, "the worker continues after the command's crash")
+	if w.yielded && o.leavesDaemons() && !w.alive[command] && w.now >= w.exitedAt+settleDelay+o.KillAfter {
+		w.require(terminated || w.received[worker]&(1<<SIGTERM) != 0, "a daemon keeps the lock of a job that has yielded")
+	}
 	if w.gone() {
 		left := min(w.until[0], w.until[1]) - w.now
 		w.require(w.job.phase == awaitingLease && (left <= releaseTime || !w.held[0]), "run does not end although the job is gone")

@@ -13,6 +13,7 @@ var faults = []struct{ name, file, old, changed, violation string }{
 	{"a stopped job is detached", "job.go", " && s.request == noRequest", "", "a stopped job is detached|released while the worker runs"},
 	{"the grace period repeats SIGTERM", "job.go", "if sig == SIGTERM {", "if sig == SIGTERM && s.phase == settling {", "twice for one request"},
 	{"the exit repeats the deadline's SIGTERM", "job.go", "e.Signal == SIGTERM && s.termination.hasBegun()", "false", "twice for one request"},
+	{"a yield leaves its daemons", "job.go", "s.phase == settling && s.request == byWaiters", "!killedByRun && s.request == byWaiters", "a job that has yielded"},
 	{"Ctrl-C is forwarded", "job.go", "case e.FromTerminal:", "case false:", "from the terminal"},
 	{"an abort exits with the command's code", "job.go", "case t.abortErr != nil:", "case false:", "exit code"},
 	{"a short lease is awaited for ever", "job.go", " || len(held) == 0 || ", " || len(held) > 0 && ", "does not end|waits for ever"},

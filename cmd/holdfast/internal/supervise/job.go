@@ -231,11 +231,11 @@ func (s *step) onExit(e Exited) {
 	s.start(phaseTimer, settleDelay)
 	s.start(leftoverTimer, leftoverWarnDelay)
 	killedByRun := s.forwarded&(1<<e.Signal) != 0
-	switch {
-	case e.Signal == SIGTERM && s.termination.hasBegun(): // they have had it from the deadline
-	case killedByRun && e.Signal.AsksToStop():
+	sentByDeadline := e.Signal == SIGTERM && s.termination.hasBegun()
+	if killedByRun && e.Signal.AsksToStop() && !sentByDeadline {
 		s.signalAll(e.Signal)
-	case s.request == byWaiters && s.leavesDaemons():
+	}
+	if s.phase == settling && s.request == byWaiters && s.leavesDaemons() {
 		s.beginGrace()
 	}
 	// macOS does not tell whether the command has a handler, so --on-contended usr1 can kill it.

@@ -61,7 +61,9 @@ type world struct {
 
 	// What has happened, for the checks.
 	contended, stopRequested, lossHandled bool
-	byItself                              bool          // the command has exited in a way that may leave its worker
+	byItself                              bool // the command has exited in a way that may leave its worker
+	yielded                               bool // the command got SIGTERM for the waiters
+	exitedAt                              time.Duration
 	crashedAt                             time.Duration // when a signal that asks nothing killed the command
 	maxHoldPassed, leaseSignalled         bool
 	signalledBefore                       time.Duration // the end of the lease, if the guardian sent a signal just before it
@@ -128,6 +130,7 @@ func (w *world) sendToAll(sig Signal) {
 func (w *world) endCommand(status Exited) {
 	o := w.job.options
 	w.alive[command], w.status = false, status
+	w.exitedAt = w.now
 	w.report(status)
 	fromRun := w.received[command]&(1<<status.Signal) != 0
 	stopped := status.Interrupted || status.Signal.AsksToStop()
@@ -298,6 +301,7 @@ var deliveries = []move{
 			w.request()
 		case handlerTimer:
 			if w.job.options.OnContended == SIGTERM {
+				w.yielded = w.alive[command]
 				w.request()
 			}
 		}
