@@ -87,7 +87,7 @@ func (g *guardedProcess) wait(in *gob.Decoder, socket *os.File) {
 			g.overdueSignals <- e.Overdue
 		} else {
 			if len(e.Remaining) > 0 {
-				t.scanner.adopt(e.Remaining) // the guardian polls at other times, so it may know more
+				t.scanner.members.adopt(e.Remaining) // the guardian polls at other times, so it may know more
 			}
 			reported = true
 			g.exited <- e.Exited

@@ -12,6 +12,9 @@ func listProcesses() ([]listedProcess, error) { return listByName("kern.proc.all
 // lookUpProcess is listProcesses for one PID. It waits for no other process.
 func lookUpProcess(pid int) ([]listedProcess, error) { return listByName("kern.proc.pid", pid) }
 
+// listGroup is listProcesses for one process group. It waits for no other process.
+func listGroup(group int) ([]listedProcess, error) { return listByName("kern.proc.pgrp", group) }
+
 func listByName(name string, args ...int) (list []listedProcess, err error) {
 	const zombie = 5 // SZOMB in <sys/proc.h>
 	all, err := unix.SysctlKinfoProcSlice(name, args...)

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 
 	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
 )
 
 // listProcesses returns the processes that have not exited.
@@ -31,6 +33,15 @@ func lookUpProcess(pid int) ([]listedProcess, error) {
 		return nil, err
 	}
 	return describeRunning(p), nil
+}
+
+// listGroup is listProcesses for one process group.
+func listGroup(group int) ([]listedProcess, error) {
+	all, err := procfs.AllProcs()
+	return describeRunning(slices.DeleteFunc(all, func(p procfs.Proc) bool {
+		own, _ := unix.Getpgid(p.PID)
+		return own != group
+	})...), err
 }
 
 func describeRunning(all ...procfs.Proc) (list []listedProcess) {

@@ -4,6 +4,7 @@ package child
 
 import (
 	"crypto/rand"
+	"sync"
 	"time"
 )
 
@@ -26,6 +27,7 @@ type members struct {
 	list        func() ([]listedProcess, error)
 	hasEnvEntry func(pid int, entry string) bool
 	older       map[processID]bool // the processes that existed before the job
+	adopted     sync.Map           // the processIDs that were found in another way
 
 	byPID    map[int]listedProcess // replaced, never changed
 	listedAt time.Time             // when the listing of byPID began
@@ -50,6 +52,14 @@ func (m *members) addRoots(roots []listedProcess) {
 	m.byPID = map[int]listedProcess{}
 	for _, p := range roots {
 		m.byPID[p.pid] = p
+	}
+}
+
+// adopt makes the processes with these PIDs and start times join at the next listing that ends. It
+// alone may be called concurrently with other methods.
+func (m *members) adopt(started map[int]int64) {
+	for pid, at := range started {
+		m.adopted.Store(processID{pid, at}, true)
 	}
 }
 
@@ -81,7 +91,8 @@ func (m *members) refresh(joins func(processID) bool) {
 	var queue []listedProcess
 	others := map[int][]listedProcess{} // by parent
 	for _, p := range all {
-		if known, ok := m.byPID[p.pid]; (ok && known.started == p.started) || joins(p.processID) {
+		_, adopted := m.adopted.Load(p.processID)
+		if known, ok := m.byPID[p.pid]; (ok && known.started == p.started) || adopted || joins(p.processID) {
 			queue = append(queue, p)
 		} else {
 			others[p.parent] = append(others[p.parent], p)

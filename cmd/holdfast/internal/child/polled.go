@@ -27,9 +27,9 @@ type polledTree struct {
 	killMargin time.Duration
 	scanner    *scanner
 	exited     chan Status
-	gone       chan struct{}       // closed with mu held
-	changed    chan struct{}       // makes poll list the processes now
-	requests   chan syscall.Signal // from SignalAll, except SIGKILL
+	gone       chan struct{} // closed with mu held
+	changed    chan struct{} // makes poll list the processes now
+	requests   chan signalRequest
 
 	ending atomic.Bool // SignalAll was called, or a signal delegated
 
@@ -46,7 +46,7 @@ type polledTree struct {
 func startPolled(c *Command, d Deadline) (tree, error) {
 	p := &polledTree{
 		exited: make(chan Status, 1), gone: make(chan struct{}), changed: make(chan struct{}, 1),
-		requests: make(chan syscall.Signal, maxSignalRequests), killMargin: cmp.Or(c.KillMargin, time.Second),
+		requests: make(chan signalRequest, maxSignalRequests), killMargin: cmp.Or(c.KillMargin, time.Second),
 		commandAlive: true, signalled: map[processID]bool{},
 	}
 	known := newMembers(c.Marker, listJobProcesses, hasEnvEntry)
@@ -151,13 +151,7 @@ func (p *polledTree) Children() []int {
 }
 
 // remaining returns the start time of each known process, by PID.
-func (p *polledTree) remaining() map[int]int64 {
-	started := map[int]int64{}
-	for pid, member := range p.scanner.lastSnapshot().byPID {
-		started[pid] = member.started
-	}
-	return started
-}
+func (p *polledTree) remaining() map[int]int64 { return p.scanner.lastSnapshot().startTimes() }
 
 func (p *polledTree) guardedPIDs() []int {
 	return slices.DeleteFunc(p.Children(), func(pid int) bool { return pid == p.pid })

@@ -13,9 +13,19 @@ import (
 // maxSnapshotAge is how long the PIDs of a listing are taken to be the same processes.
 const maxSnapshotAge = 100 * time.Millisecond
 
-// Signal sends sig to the command, unless it has exited.
+// signalRequest is a signal that waits for a scan.
+type signalRequest struct {
+	sig syscall.Signal
+	all bool // to the descendants too
+}
+
+// Signal sends sig to the command in the background, unless it has exited.
 func (p *polledTree) Signal(sig syscall.Signal) error {
-	p.scanner.scanBriefly((*members).update) // the signal may orphan its children
+	p.enqueue(signalRequest{sig: sig})
+	return p.signalCommand(0) // fails if it has switched to another user
+}
+
+func (p *polledTree) signalCommand(sig syscall.Signal) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.commandAlive {
@@ -33,18 +43,27 @@ func (p *polledTree) SignalAll(sig syscall.Signal) {
 		p.kill()
 		return
 	}
+	p.enqueue(signalRequest{sig: sig, all: true})
+}
+
+func (p *polledTree) enqueue(r signalRequest) {
 	select {
-	case p.requests <- sig:
+	case p.requests <- r:
 	default:
 	}
 }
 
-// serveSignalRequests sends the signals other than SIGKILL, in order, until the job is gone.
+// serveSignalRequests sends the queued signals, in order, until the job is gone.
 func (p *polledTree) serveSignalRequests() {
 	for {
 		select {
-		case sig := <-p.requests:
-			p.signalAll(sig, false)
+		case r := <-p.requests:
+			if r.all {
+				p.signalAll(r.sig, false)
+			} else {
+				p.scanner.scanBriefly((*members).update) // the signal may orphan its children
+				p.signalCommand(r.sig)
+			}
 		case <-p.gone:
 			return
 		}
@@ -124,7 +143,7 @@ type delivery struct {
 }
 
 func (p *polledTree) newDeliveryLocked(found *snapshot) delivery {
-	return delivery{found, p, time.Now().Add(p.killMargin / 10)}
+	return delivery{found, p, time.Now().Add(p.killMargin / 20)}
 }
 
 // signalSubtree sends endSignal to pid unless it has had it and, if recursive is set, to its

@@ -5,6 +5,8 @@ package child
 import (
 	"sync"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // snapshot is a job's processes according to one listing. It is immutable.
@@ -17,20 +19,22 @@ type snapshot struct {
 
 // scanner updates a job's members, one scan at a time. A scan can stall: on macOS the listing waits
 // for every process of the machine that is in the middle of an exec, for example from a network
-// volume. So a caller can stop waiting, and use the last snapshot.
+// volume. So a caller can stop waiting, and use the last snapshot with what the
+// job's own process groups add to it.
 type scanner struct {
 	turn      chan struct{} // capacity 1: filled during a scan, and guards the next two fields
 	members   *members
 	guardians map[processID]bool // for each member with a child, whether it is a guardian
 
+	groupTurn chan struct{} // capacity 1: filled while process groups are listed
+
 	mu      sync.Mutex // guards the fields below
 	last    *snapshot
-	adopted map[int]int64 // start times, by PID, of processes for the next scan to add
-	stalled bool          // a caller has stopped waiting, and no scan has ended since
+	stalled bool // a caller has stopped waiting, and no scan has ended since
 }
 
 func newScanner(m *members) *scanner {
-	s := &scanner{turn: make(chan struct{}, 1), members: m}
+	s := &scanner{turn: make(chan struct{}, 1), groupTurn: make(chan struct{}, 1), members: m}
 	s.publish()
 	return s
 }
@@ -41,7 +45,7 @@ func (s *scanner) scan(refresh func(*members)) *snapshot {
 	return s.scanInTurn(refresh)
 }
 
-// scanWithin is scan, but returns the last snapshot after the timeout.
+// scanWithin is scan, but falls back to scanGroups after the timeout.
 func (s *scanner) scanWithin(timeout time.Duration, refresh func(*members)) *snapshot {
 	expired, result := time.After(timeout), make(chan *snapshot, 1)
 	for turn := s.turn; ; turn = nil {
@@ -52,20 +56,20 @@ func (s *scanner) scanWithin(timeout time.Duration, refresh func(*members)) *sna
 			return found
 		case <-expired:
 			s.mu.Lock()
-			defer s.mu.Unlock()
 			s.stalled = true
-			return s.last
+			s.mu.Unlock()
+			return s.scanGroups(timeout / 3)
 		}
 	}
 }
 
-// scanBriefly is scanWithin, but only the first call of a stall waits.
+// scanBriefly is scanWithin, but only the first call of a stall waits for the full listing.
 func (s *scanner) scanBriefly(refresh func(*members)) *snapshot {
 	s.mu.Lock()
-	stalled, last := s.stalled, s.last
+	stalled := s.stalled
 	s.mu.Unlock()
 	if stalled {
-		return last
+		return s.scanGroups(scanTimeout / 3)
 	}
 	return s.scanWithin(scanTimeout, refresh)
 }
@@ -75,16 +79,6 @@ const scanTimeout = time.Second
 
 func (s *scanner) scanInTurn(refresh func(*members)) *snapshot {
 	defer func() { <-s.turn }()
-	s.mu.Lock()
-	adopted := s.adopted
-	s.adopted = nil
-	s.mu.Unlock()
-	if adopted != nil {
-		s.members.refresh(func(id processID) bool {
-			at, known := adopted[id.pid]
-			return known && at == id.started
-		})
-	}
 	refresh(s.members)
 	s.findGuardians(s.publish()) // that can stall too
 	return s.publish()
@@ -119,9 +113,66 @@ func (s *scanner) lastSnapshot() *snapshot {
 	return s.last
 }
 
-// adopt makes the next scan add the processes with these PIDs and start times.
-func (s *scanner) adopt(started map[int]int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.adopted = started
+// scanGroups returns the last snapshot with the descendants that its processes have in their own
+// process groups. That listing stalls only for a process of those groups, and is then left out.
+func (s *scanner) scanGroups(timeout time.Duration) *snapshot {
+	last, result := s.lastSnapshot(), make(chan *snapshot, 1)
+	select {
+	case s.groupTurn <- struct{}{}:
+	default:
+		return last
+	}
+	go func() {
+		found := last.extendedBy(listGroupsOf(last.byPID))
+		s.members.adopt(found.startTimes())
+		<-s.groupTurn
+		result <- found
+	}()
+	select {
+	case found := <-result:
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.last == last {
+			s.last = found
+		}
+		return found
+	case <-time.After(timeout):
+		return last
+	}
+}
+
+func listGroupsOf(processes map[int]listedProcess) (all []listedProcess) {
+	listed := map[int]bool{}
+	for pid := range processes {
+		if group, err := unix.Getpgid(pid); err == nil && !listed[group] {
+			listed[group] = true
+			found, _ := listGroup(group) // the known processes are signalled in any case
+			all = append(all, found...)
+		}
+	}
+	return all
+}
+
+// extendedBy returns a copy with the descendants that a partial listing shows.
+func (s *snapshot) extendedBy(partial []listedProcess) *snapshot {
+	m := &members{byPID: s.byPID, list: func() ([]listedProcess, error) { return partial, nil }}
+	m.update()
+	for pid, p := range s.byPID {
+		if _, listed := m.byPID[pid]; !listed {
+			m.byPID[pid] = p
+		}
+	}
+	found := &snapshot{byPID: m.byPID, listedAt: s.listedAt}
+	found.processTable, found.roots = m.table()
+	found.isGuardian = s.isGuardian
+	return found
+}
+
+// startTimes returns the start time of each process, by PID.
+func (s *snapshot) startTimes() map[int]int64 {
+	started := map[int]int64{}
+	for pid, p := range s.byPID {
+		started[pid] = p.started
+	}
+	return started
 }

@@ -5,6 +5,7 @@ package child
 import (
 	"maps"
 	"math"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -161,6 +162,46 @@ func TestStalledKillTakesHalfOfTheMargin(t *testing.T) {
 		p.SignalAll(unix.SIGKILL)
 		if took := time.Since(began); took != margin/2 {
 			t.Errorf("SIGKILL has waited for %v; want %v", took, margin/2)
+		}
+	})
+}
+
+// The late worker has no marker, and starts while no listing returns. The signal orphans it.
+func TestWorkerThatStartsDuringAStallIsNotMissed(t *testing.T) {
+	for name, end := range map[string]func(*runningScript){
+		"forwarded": func(s *runningScript) { s.Signal(unix.SIGTERM) },
+		"SIGTERM":   func(s *runningScript) { s.SignalAll(unix.SIGTERM) },
+		"SIGKILL":   func(s *runningScript) { s.SignalAll(unix.SIGKILL) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, p, worker, l := startStalled(t, `trap '(trap "" TERM; exec env -i /bin/sh -c "echo \$\$ >&9; exec sleep 100") &' USR1; sleep 100 & echo $! >&9; while :; do wait; done`)
+			unix.Kill(p.pid, unix.SIGUSR1)
+			late := s.readPID()
+			defer unix.Kill(late, unix.SIGKILL)
+			end(s)
+			s.awaitStatus()
+			unix.Kill(worker, unix.SIGKILL)
+			if name == "SIGKILL" {
+				harness.Poll(t, "the late worker's end", func() bool { return !isRunning(late) })
+				return
+			}
+			l.resume()
+			p.check()
+			if !slices.Contains(s.Children(), late) || isClosed(s.Gone()) {
+				t.Errorf("the job is %v, without %d", s.Children(), late)
+			}
+		})
+	}
+}
+
+// The guardian's loop that forwards signals also takes the extensions.
+func TestForwardedSignalDoesNotWaitForTheListing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		p := &polledTree{pid: math.MaxInt32, scanner: newScanner(&members{}), requests: make(chan signalRequest, 1)}
+		p.scanner.turn <- struct{}{} // a scan that never ends
+		if p.Signal(unix.SIGWINCH); time.Since(began) != 0 || len(p.requests) != 1 {
+			t.Errorf("it has waited for %v, and queued %d signals", time.Since(began), len(p.requests))
 		}
 	})
 }

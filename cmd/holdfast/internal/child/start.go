@@ -23,7 +23,7 @@ type Command struct {
 	FullKillAfter bool
 
 	// KillMargin is the time from Deadline.Kill to the end of the lease. With polling, SIGKILL waits
-	// for at most half of it for a list of the processes. 0 means a second.
+	// for part of it for a list of the processes. 0 means a second.
 	KillMargin time.Duration
 
 	// DeathSignal is sent to the command and its descendants as soon as this process dies, even by
