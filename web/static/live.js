@@ -41,7 +41,7 @@ export function follow() {
 	pauseButton.hidden = false;
 	pauseButton.addEventListener("click", togglePause);
 	const notified = () => {
-		if (connected) heard();
+		if (connected) quietSeconds = 0;
 		refreshSoon();
 	};
 	feed(notified, (state) => {
@@ -118,11 +118,14 @@ async function refresh() {
 	const page = await ask(source, request.signal);
 	clearTimeout(timeout);
 	const duration = performance.now() - began;
-	took = stalled ? Math.min(duration, lastDuration) : duration; // a single stall earns the node no rest
+	took = stalled || !page ? Math.min(duration, lastDuration) : duration; // a single stall or failure earns the node no rest
 	lastDuration = duration;
 	stalled = false;
 	seconds = 0;
-	if (page) quietSeconds = 0;
+	if (page) {
+		quietSeconds = 0;
+		silent = false;
+	}
 	answers = page !== null;
 	if (page && !paused) {
 		apply(page);

@@ -196,3 +196,24 @@ func TestUnwatchedPageDoesNotProbe(t *testing.T) {
 		}
 	}
 }
+
+// On a slow link the probes fail although the node responds. A push must not abort the request for the page.
+func TestSlowLinkStillUpdates(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	b := openTab(t, s)
+	b.Visit("/ui/events?kind=grant&prefix=p/") // gets a push only for a grant
+	b.WaitUntil(jsPageReady)
+	evalJS[bool](b, `window.realFetch = fetch, window.fetch = (url, options) => {
+		if (url !== location.href) return Promise.reject(new TypeError("timed out"));
+		options.signal.onabort = () => window.aborted = true;
+		return new Promise((done) => window.respond = () => { window.respond = null; done(realFetch(url, options)) });
+	}, true`)
+	b.WaitUntil(jsSaysStale)
+	s.hold("p/k", time.Hour)
+	evalJS[bool](b, `setTimeout(() => respond(), 1500), true`) // after the push
+	b.WaitUntil(`window.aborted || !` + jsSaysStale)
+	if evalJS[bool](b, "!!window.aborted") {
+		t.Error("a push has aborted the request")
+	}
+}
