@@ -205,3 +205,16 @@ func TestForwardedSignalDoesNotWaitForTheListing(t *testing.T) {
 		}
 	})
 }
+
+// Once a signal has orphaned the late worker, no listing of its group shows that it is the job's.
+func TestKillReachesAWorkerOrphanedInTheSameStall(t *testing.T) {
+	s, p, _, _ := startStalled(t, `trap 'env -i sleep 100 & echo $! >&9' USR1; sleep 100 & echo $! >&9; while :; do wait; done`)
+	unix.Kill(p.pid, unix.SIGUSR1)
+	late := s.readPID()
+	defer unix.Kill(late, unix.SIGKILL)
+	p.scanner.scanGroups(time.Minute) // as before a forwarded signal, but with no limit that load could exceed
+	unix.Kill(p.pid, unix.SIGTERM)
+	s.awaitStatus()
+	s.SignalAll(unix.SIGKILL)
+	harness.Poll(t, "the late worker's end", func() bool { return !isRunning(late) })
+}
