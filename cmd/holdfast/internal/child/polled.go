@@ -31,6 +31,7 @@ type polledTree struct {
 	changed    chan struct{} // makes poll list the processes now
 	requests   chan signalRequest
 
+	queued sync.Map    // the contents of requests
 	ending atomic.Bool // SignalAll was called, or a signal delegated
 
 	mu           sync.Mutex     // guards the fields below; never held during a scan

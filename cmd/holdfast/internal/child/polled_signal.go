@@ -46,10 +46,10 @@ func (p *polledTree) SignalAll(sig syscall.Signal) {
 	p.enqueue(signalRequest{sig: sig, all: true})
 }
 
+// enqueue merges a request with an equal one that waits, as the kernel does. So the queue never fills.
 func (p *polledTree) enqueue(r signalRequest) {
-	select {
-	case p.requests <- r:
-	default:
+	if _, waits := p.queued.LoadOrStore(r, true); !waits {
+		p.requests <- r
 	}
 }
 
@@ -58,6 +58,7 @@ func (p *polledTree) serveSignalRequests() {
 	for {
 		select {
 		case r := <-p.requests:
+			p.queued.Delete(r)
 			if r.all {
 				p.signalAll(r.sig, false)
 			} else {

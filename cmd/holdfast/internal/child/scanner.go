@@ -28,9 +28,10 @@ type scanner struct {
 
 	groupTurn chan struct{} // capacity 1: filled while process groups are listed
 
-	mu      sync.Mutex // guards the fields below
-	last    *snapshot
-	stalled bool // a caller has stopped waiting, and no scan has ended since
+	mu         sync.Mutex // guards the fields below
+	last       *snapshot
+	extendedAt time.Time // when scanGroups last added to it
+	stalled    bool      // a caller has stopped waiting, and no scan has ended since
 }
 
 func newScanner(m *members) *scanner {
@@ -103,7 +104,10 @@ func (s *scanner) publish() *snapshot {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.last, s.stalled = found, false
+	s.stalled = false
+	if !found.listedAt.Before(s.extendedAt) { // a listing that has stalled may lack the processes that started meanwhile
+		s.last = found
+	}
 	return found
 }
 
@@ -133,7 +137,7 @@ func (s *scanner) scanGroups(timeout time.Duration) *snapshot {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if s.last == last {
-			s.last = found
+			s.last, s.extendedAt = found, time.Now()
 		}
 		return found
 	case <-time.After(timeout):

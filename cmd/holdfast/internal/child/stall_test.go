@@ -218,3 +218,41 @@ func TestKillReachesAWorkerOrphanedInTheSameStall(t *testing.T) {
 	s.SignalAll(unix.SIGKILL)
 	harness.Poll(t, "the late worker's end", func() bool { return !isRunning(late) })
 }
+
+func TestRepeatedSignalsLeaveRoomForAnother(t *testing.T) {
+	p := &polledTree{pid: math.MaxInt32, requests: make(chan signalRequest, maxSignalRequests)}
+	for range 2 * maxSignalRequests {
+		p.Signal(unix.SIGUSR1)
+	}
+	p.Signal(unix.SIGTERM)
+	if len(p.requests) != 2 {
+		t.Errorf("%d signals are queued; want one of each kind", len(p.requests))
+	}
+}
+
+func TestForwardedSignalCanBeRepeated(t *testing.T) {
+	s, _ := startTracked(t, polling, `exec `+reporter)
+	s.readPID()
+	for range 2 {
+		s.Signal(unix.SIGHUP)
+		s.wantLine("HUP")
+	}
+}
+
+// macOS collects the PIDs before it stalls, so the listing that ends a stall is older than the groups'.
+func TestOldListingKeepsWhatTheGroupsHaveShown(t *testing.T) {
+	self, _ := lookUpProcess(unix.Getpid())
+	m := &members{listedAt: time.Now().Add(-time.Minute)}
+	m.addRoots(self)
+	s := newScanner(m)
+	_, job := startTracked(t, polling, "exec sleep 100")
+	s.scanGroups(time.Minute)
+	s.scan(func(*members) {})
+	if _, known := s.lastSnapshot().byPID[job.commandPID()]; !known {
+		t.Error("the child is forgotten")
+	}
+	s.scan(func(m *members) { m.listedAt = time.Now() })
+	if len(s.lastSnapshot().byPID) != 1 {
+		t.Error("a newer listing is ignored")
+	}
+}
