@@ -68,6 +68,17 @@ class CloseTest extends ServerTestBase {
     }
 
     @Test
+    void prepareCloseEndsATryThatIsUnderWay() throws Exception {
+        try (Relay relay = new Relay(server); Holdfast closed = server.builder().addresses(relay.address()).build()) {
+            relay.down();
+            Future<Grant> attempt = closed.acquireAsync(key, DEFAULTS.delayClose().maxWait(ofMillis(0)));
+            closed.prepareClose();
+            relay.up();
+            assertFails(ClosedException.class, attempt);
+        }
+    }
+
+    @Test
     void prepareCloseAndCloseShareTheWait() throws Exception {
         Grant grant = client.acquire(key, DEFAULTS.delayClose());
         grant.hold.core.closeWait = 100 * Time.MILLI;
