@@ -3,6 +3,7 @@
 package child
 
 import (
+	"maps"
 	"sync"
 	"time"
 
@@ -104,10 +105,12 @@ func (s *scanner) publish() *snapshot {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.stalled = false
-	if !found.listedAt.Before(s.extendedAt) { // a listing that has stalled may lack the processes that started meanwhile
+	if found.listedAt.Before(s.extendedAt) { // a listing that has stalled may lack the processes that started meanwhile
+		s.last = s.last.with(found.byPID, found.isGuardian)
+	} else {
 		s.last = found
 	}
+	s.stalled = false
 	return found
 }
 
@@ -161,15 +164,18 @@ func listGroupsOf(processes map[int]listedProcess) (all []listedProcess) {
 func (s *snapshot) extendedBy(partial []listedProcess) *snapshot {
 	m := &members{byPID: s.byPID, list: func() ([]listedProcess, error) { return partial, nil }}
 	m.update()
-	for pid, p := range s.byPID {
-		if _, listed := m.byPID[pid]; !listed {
-			m.byPID[pid] = p
-		}
-	}
-	found := &snapshot{byPID: m.byPID, listedAt: s.listedAt}
-	found.processTable, found.roots = m.table()
-	found.isGuardian = s.isGuardian
-	return found
+	return s.with(m.byPID, s.isGuardian)
+}
+
+// with returns a copy that has further processes, and is as old as s.
+func (s *snapshot) with(further map[int]listedProcess, isGuardian map[int]bool) *snapshot {
+	both := &members{byPID: map[int]listedProcess{}}
+	maps.Copy(both.byPID, s.byPID)
+	maps.Copy(both.byPID, further)
+	merged := &snapshot{byPID: both.byPID, listedAt: s.listedAt}
+	merged.processTable, merged.roots = both.table()
+	merged.isGuardian = isGuardian
+	return merged
 }
 
 // startTimes returns the start time of each process, by PID.

@@ -247,11 +247,17 @@ func TestOldListingKeepsWhatTheGroupsHaveShown(t *testing.T) {
 	s := newScanner(m)
 	_, job := startTracked(t, polling, "exec sleep 100")
 	s.scanGroups(time.Minute)
-	s.scan(func(*members) {})
-	if _, known := s.lastSnapshot().byPID[job.commandPID()]; !known {
-		t.Error("the child is forgotten")
+	elsewhere := listedProcess{processID{math.MaxInt32, 1}, unix.Getpid()} // in another group
+	s.scan(func(m *members) { m.addRoots(append(self, elsewhere)) })
+	for _, pid := range []int{job.commandPID(), elsewhere.pid} {
+		if !slices.Contains(s.lastSnapshot().children[unix.Getpid()], pid) {
+			t.Errorf("the child %d is forgotten", pid)
+		}
 	}
-	s.scan(func(m *members) { m.listedAt = time.Now() })
+	s.scan(func(m *members) {
+		m.addRoots(self)
+		m.listedAt = time.Now()
+	})
 	if len(s.lastSnapshot().byPID) != 1 {
 		t.Error("a newer listing is ignored")
 	}

@@ -15,7 +15,7 @@ const HasSignals = true
 // errBadFormat is the error for starting a file that is no program.
 const errBadFormat = syscall.ENOEXEC
 
-// maxSignalRequests limits the signals that wait for a snapshot. Further ones are dropped.
+// maxSignalRequests limits the signals that wait for a snapshot. processTree drops further ones.
 const maxSignalRequests = 64
 
 // tracking is a way to follow a job's processes.
