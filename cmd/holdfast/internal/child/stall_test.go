@@ -242,7 +242,7 @@ func TestForwardedSignalCanBeRepeated(t *testing.T) {
 // macOS collects the PIDs before it stalls, so the listing that ends a stall is older than the groups'.
 func TestOldListingKeepsWhatTheGroupsHaveShown(t *testing.T) {
 	self, _ := lookUpProcess(unix.Getpid())
-	m := &members{listedAt: time.Now().Add(-time.Minute)}
+	m := &members{listedAt: time.Now().Add(-time.Minute), hasEnvEntry: hasEnvEntry}
 	m.addRoots(self)
 	s := newScanner(m)
 	_, job := startTracked(t, polling, "exec sleep 100")
