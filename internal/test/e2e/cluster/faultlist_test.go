@@ -11,7 +11,7 @@ import (
 
 // relayFaults are seeded faults that only show in real processes.
 var relayFaults = []struct{ name, file, old, changed, length string }{
-	{"run ends its job after the lease", "cmd/holdfast/cmd_run_schedule.go", "d.Kill = until.Add(-s.killAtRemaining)", "d.Kill = until.Add(s.lease)", "3m"},
+	{"run ends its job after the lease", "cmd/holdfast/internal/supervise/schedule.go", "d.Kill = until.Add(-s.KillAtRemaining)", "d.Kill = until.Add(s.Lease)", "3m"},
 	{"nodes without their logs form a new cluster", "internal/quorum/bootstrap.go", "return e.cfg.WasMember &&", "return false &&", "1s"},
 	{"the Java client counts a lease from the reply", "clients/java/holdfast/src/main/java/holdfast/Acquire.java", "long start = connection.answered;", "long start = now;", "3m"},
 }
