@@ -458,10 +458,14 @@ class ShutdownTest extends ApplicationTestBase {
     private static CompletableFuture<Boolean> workUntilShutdown(ApplicationContext application, String name) {
         ExecutorService threads = threadsOf(application.getBean(name));
         Grant grant = application.getBean(Holdfast.class).acquireAsync("work-" + System.nanoTime()).join();
-        return CompletableFuture.supplyAsync(() -> {
+        CompletableFuture<Boolean> begun = new CompletableFuture<>();
+        CompletableFuture<Boolean> lasted = CompletableFuture.supplyAsync(() -> {
+            begun.complete(true);
             await("the shutdown", threads::isShutdown);
             return grant.isHeld();
         }, threads);
+        await("the task", begun::isDone); // an executor that Spring has paused never begins it
+        return lasted;
     }
 
     private static ExecutorService threadsOf(Object bean) {
