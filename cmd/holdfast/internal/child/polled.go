@@ -68,8 +68,11 @@ func startPolled(c *Command, d Deadline) (tree, error) {
 	return p, nil
 }
 
-// listJobProcesses is replaced by tests.
-var listJobProcesses = listProcesses
+// Tests replace these.
+var (
+	listJobProcesses = listProcesses
+	listJobGroup     = listGroup
+)
 
 func (p *polledTree) reap() {
 	var w syscall.WaitStatus
@@ -148,7 +151,8 @@ func (p *polledTree) Detach() {
 
 // Children returns the PIDs of all processes of the job, even after Detach.
 func (p *polledTree) Children() []int {
-	return slices.Sorted(maps.Keys(p.scanner.scanBriefly((*members).search).byPID))
+	p.scanner.scanBriefly((*members).search)
+	return slices.Sorted(maps.Keys(p.scanner.lastSnapshot().byPID))
 }
 
 // remaining returns the start time of each known process, by PID.

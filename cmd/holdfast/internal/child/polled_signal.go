@@ -35,15 +35,15 @@ func (p *polledTree) signalCommand(sig syscall.Signal) error {
 }
 
 // SignalAll sends sig to each process that has not had it, parents first. Processes started later,
-// for example by a cleanup handler, get it when they are orphaned, or at once if it is SIGKILL. Other
-// signals are sent in the background, so that the caller can follow them with SIGKILL in time.
+// for example by a cleanup handler, get it when they are orphaned, or at once if it is SIGKILL. It
+// lists the job in the background, so that the caller can follow another signal with SIGKILL in time.
 func (p *polledTree) SignalAll(sig syscall.Signal) {
 	p.ending.Store(true)
-	if sig == unix.SIGKILL {
-		p.kill()
-		return
+	if sig != unix.SIGKILL {
+		p.enqueue(signalRequest{sig: sig, all: true})
+	} else if p.stopKnown() {
+		go p.killStopped() // once, and it ends with the listing
 	}
-	p.enqueue(signalRequest{sig: sig, all: true})
 }
 
 // enqueue merges a request with an equal one that waits, as the kernel does. So the queue never fills.
@@ -62,7 +62,7 @@ func (p *polledTree) serveSignalRequests() {
 			if r.all {
 				p.signalAll(r.sig, false)
 			} else {
-				p.scanner.scanBriefly((*members).update) // the signal may orphan its children
+				p.scanner.orGroups(p.scanner.scanBriefly((*members).update)) // the signal may orphan its children
 				p.signalCommand(r.sig)
 			}
 		case <-p.gone:
@@ -73,7 +73,7 @@ func (p *polledTree) serveSignalRequests() {
 
 func (p *polledTree) signalAll(sig syscall.Signal, delegated bool) {
 	p.ending.Store(true)
-	found := p.scanner.scanBriefly((*members).search)
+	found := p.scanner.orGroups(p.scanner.scanBriefly((*members).search))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.delegated = p.delegated || delegated
@@ -82,13 +82,10 @@ func (p *polledTree) signalAll(sig syscall.Signal, delegated bool) {
 	}
 }
 
-// kill stops the known processes, lists the job once more, and kills it. Killing first would orphan
-// the children that are not known yet, and the listing could then miss them.
-func (p *polledTree) kill() {
-	if !p.stopKnown() {
-		return
-	}
-	found := p.scanner.scanWithin(p.killMargin/2, (*members).update) // the slower search is left to poll
+// killStopped lists the job once more, and kills it. Killing first would orphan the children that are
+// not known yet, and the listing could then miss them.
+func (p *polledTree) killStopped() {
+	found := p.scanner.orGroups(p.scanner.scanWithin(p.killMargin/2, (*members).update)) // the slower search is left to poll
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.beginSignalLocked(found, unix.SIGKILL)

@@ -27,16 +27,14 @@ type scanner struct {
 	members   *members
 	guardians map[processID]bool // for each member with a child, whether it is a guardian
 
-	groupTurn chan struct{} // capacity 1: filled while process groups are listed
-
 	mu         sync.Mutex // guards the fields below
 	last       *snapshot
-	extendedAt time.Time // when scanGroups last added to it
+	extendedAt time.Time // when orGroups last added to it
 	stalled    bool      // a caller has stopped waiting, and no scan has ended since
 }
 
 func newScanner(m *members) *scanner {
-	s := &scanner{turn: make(chan struct{}, 1), groupTurn: make(chan struct{}, 1), members: m}
+	s := &scanner{turn: make(chan struct{}, 1), members: m}
 	s.publish()
 	return s
 }
@@ -47,7 +45,7 @@ func (s *scanner) scan(refresh func(*members)) *snapshot {
 	return s.scanInTurn(refresh)
 }
 
-// scanWithin is scan, but falls back to scanGroups after the timeout.
+// scanWithin is scan, but returns nil after the timeout.
 func (s *scanner) scanWithin(timeout time.Duration, refresh func(*members)) *snapshot {
 	expired, result := time.After(timeout), make(chan *snapshot, 1)
 	for turn := s.turn; ; turn = nil {
@@ -60,18 +58,18 @@ func (s *scanner) scanWithin(timeout time.Duration, refresh func(*members)) *sna
 			s.mu.Lock()
 			s.stalled = true
 			s.mu.Unlock()
-			return s.scanGroups(timeout / 3)
+			return nil
 		}
 	}
 }
 
-// scanBriefly is scanWithin, but only the first call of a stall waits for the full listing.
+// scanBriefly is scanWithin, but only the first call of a stall waits.
 func (s *scanner) scanBriefly(refresh func(*members)) *snapshot {
 	s.mu.Lock()
 	stalled := s.stalled
 	s.mu.Unlock()
 	if stalled {
-		return s.scanGroups(scanTimeout / 3)
+		return nil
 	}
 	return s.scanWithin(scanTimeout, refresh)
 }
@@ -120,32 +118,22 @@ func (s *scanner) lastSnapshot() *snapshot {
 	return s.last
 }
 
-// scanGroups returns the last snapshot with the descendants that its processes have in their own
-// process groups. That listing stalls only for a process of those groups, and is then left out.
-func (s *scanner) scanGroups(timeout time.Duration) *snapshot {
-	last, result := s.lastSnapshot(), make(chan *snapshot, 1)
-	select {
-	case s.groupTurn <- struct{}{}:
-	default:
-		return last
+// orGroups returns the result of a scan or, if that has stalled, the last snapshot with the
+// descendants that its processes have in their own process groups. That listing stalls only for a
+// process of those groups. It has no timeout: a signal would orphan that very process, which is new.
+func (s *scanner) orGroups(scanned *snapshot) *snapshot {
+	if scanned != nil {
+		return scanned
 	}
-	go func() {
-		found := last.extendedBy(listGroupsOf(last.byPID))
-		s.members.adopt(found.startTimes())
-		<-s.groupTurn
-		result <- found
-	}()
-	select {
-	case found := <-result:
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.last == last {
-			s.last, s.extendedAt = found, time.Now()
-		}
-		return found
-	case <-time.After(timeout):
-		return last
+	last := s.lastSnapshot()
+	found := last.extendedBy(listGroupsOf(last.byPID))
+	s.members.adopt(found.startTimes())
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.last == last {
+		s.last, s.extendedAt = found, time.Now()
 	}
+	return found
 }
 
 func listGroupsOf(processes map[int]listedProcess) (all []listedProcess) {
@@ -153,7 +141,7 @@ func listGroupsOf(processes map[int]listedProcess) (all []listedProcess) {
 	for pid := range processes {
 		if group, err := unix.Getpgid(pid); err == nil && !listed[group] {
 			listed[group] = true
-			found, _ := listGroup(group) // the known processes are signalled in any case
+			found, _ := listJobGroup(group) // the known processes are signalled in any case
 			all = append(all, found...)
 		}
 	}

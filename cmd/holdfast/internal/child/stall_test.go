@@ -25,20 +25,25 @@ type stalledListing struct {
 func newStalledListing(t *testing.T) *stalledListing {
 	l := &stalledListing{}
 	listJobProcesses = func() ([]listedProcess, error) {
-		if resumed := l.resumed.Load(); resumed != nil {
-			l.waiting.Store(true)
-			<-*resumed
-		}
+		l.wait()
 		return listProcesses()
 	}
 	t.Cleanup(func() { listJobProcesses = listProcesses })
 	return l
 }
 
-// stall returns once a listing waits. The stall ends with the test at the latest.
-func (l *stalledListing) stall(t *testing.T) {
+func (l *stalledListing) wait() {
+	if resumed := l.resumed.Load(); resumed != nil {
+		l.waiting.Store(true)
+		<-*resumed
+	}
+}
+
+// stallAt calls cause, and returns once a listing waits. The stall ends with the test at the latest.
+func (l *stalledListing) stallAt(t *testing.T, cause func()) {
 	l.resumed.Store(new(make(chan struct{})))
 	t.Cleanup(l.resume)
+	cause()
 	harness.Poll(t, "a stalled listing", l.waiting.Load)
 }
 
@@ -54,7 +59,7 @@ func startStalled(t *testing.T, text string) (s *runningScript, p *polledTree, w
 	s, job := startTracked(t, polling, text)
 	p, worker = job.(*polledTree), s.readPID()
 	harness.Poll(t, "a listing", func() bool { return p.remaining()[worker] != 0 })
-	l.stall(t)
+	l.stallAt(t, p.wake)
 	return s, p, worker, l
 }
 
@@ -85,7 +90,7 @@ func TestKillStopsTheJobUntilItIsListed(t *testing.T) {
 	late := s.readPID()
 	defer unix.Kill(late, unix.SIGKILL)
 	p.killMargin = time.Hour
-	go p.SignalAll(unix.SIGKILL)
+	p.SignalAll(unix.SIGKILL)
 	harness.Poll(t, "the known processes to stop", func() bool { return statOf(p.pid).State == "T" && statOf(worker).State == "T" })
 	p.signalAll(unix.SIGTERM, false)
 	if state := statOf(worker).State; state != "T" {
@@ -159,7 +164,7 @@ func TestStalledKillTakesHalfOfTheMargin(t *testing.T) {
 		began := time.Now()
 		p := &polledTree{pid: math.MaxInt32, killMargin: margin, scanner: newScanner(&members{})}
 		p.scanner.turn <- struct{}{} // a scan that never ends
-		p.SignalAll(unix.SIGKILL)
+		p.killStopped()
 		if took := time.Since(began); took != margin/2 {
 			t.Errorf("SIGKILL has waited for %v; want %v", took, margin/2)
 		}
@@ -212,7 +217,7 @@ func TestKillReachesAWorkerOrphanedInTheSameStall(t *testing.T) {
 	unix.Kill(p.pid, unix.SIGUSR1)
 	late := s.readPID()
 	defer unix.Kill(late, unix.SIGKILL)
-	p.scanner.scanGroups(time.Minute) // as before a forwarded signal, but with no limit that load could exceed
+	p.scanner.orGroups(nil) // as before a forwarded signal
 	unix.Kill(p.pid, unix.SIGTERM)
 	s.awaitStatus()
 	s.SignalAll(unix.SIGKILL)
@@ -246,7 +251,7 @@ func TestOldListingKeepsWhatTheGroupsHaveShown(t *testing.T) {
 	m.addRoots(self)
 	s := newScanner(m)
 	_, job := startTracked(t, polling, "exec sleep 100")
-	s.scanGroups(time.Minute)
+	s.orGroups(nil)
 	elsewhere := listedProcess{processID{math.MaxInt32, 1}, unix.Getpid()} // in another group
 	s.scan(func(m *members) { m.addRoots(append(self, elsewhere)) })
 	for _, pid := range []int{job.commandPID(), elsewhere.pid} {
@@ -260,5 +265,47 @@ func TestOldListingKeepsWhatTheGroupsHaveShown(t *testing.T) {
 	})
 	if len(s.lastSnapshot().byPID) != 1 {
 		t.Error("a newer listing is ignored")
+	}
+}
+
+// A process that hangs in its exec stalls the listing of its group too. It is new, so a signal to its parent would lose it.
+func TestNoSignalOrphansAWorkerWhileItsGroupStalls(t *testing.T) {
+	for name, end := range map[string]func(*runningScript){
+		"forwarded": func(s *runningScript) { s.Signal(unix.SIGTERM) },
+		"SIGTERM":   func(s *runningScript) { s.SignalAll(unix.SIGTERM) },
+		"SIGKILL":   func(s *runningScript) { s.SignalAll(unix.SIGKILL) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			var groups stalledListing
+			listJobGroup = func(group int) ([]listedProcess, error) {
+				groups.wait()
+				return listGroup(group)
+			}
+			t.Cleanup(func() { listJobGroup = listGroup })
+			s, p, worker, _ := startStalled(t, `trap '(trap "" TERM; exec env -i /bin/sh -c "echo \$\$ >&9; exec sleep 100") &' USR1; sleep 100 & echo $! >&9; while :; do wait; done`)
+			unix.Kill(p.pid, unix.SIGUSR1)
+			late := s.readPID()
+			defer unix.Kill(late, unix.SIGKILL)
+			p.killMargin = 100 * time.Millisecond
+			groups.stallAt(t, func() { end(s) })
+			if !slices.Contains(s.Children(), worker) {
+				t.Errorf("the known processes are %v", s.Children())
+			}
+			select {
+			case status := <-s.Exited():
+				t.Fatalf("the command has ended with %+v", status)
+			case <-time.After(scanTimeout / 2):
+			}
+			if stopped := statOf(worker).State == "T"; stopped != (name == "SIGKILL") {
+				t.Errorf("the known worker is stopped: %t", stopped)
+			}
+			groups.resume()
+			s.awaitStatus()
+			if name == "SIGKILL" {
+				harness.Poll(t, "the workers' end", func() bool { return !isRunning(late) && !isRunning(worker) })
+			} else if !slices.Contains(s.Children(), late) {
+				t.Errorf("the job is %v, without %d", s.Children(), late)
+			}
+		})
 	}
 }
