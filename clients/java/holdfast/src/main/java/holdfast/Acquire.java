@@ -54,8 +54,10 @@ final class Acquire extends Call<Grant> {
         return run();
     }
 
-    boolean isTryThatDelaysClose() {
-        return spec.delaysClose && spec.maxWait == 0;
+    /** A campaign ends, and so does a try for a grant that delays a close, as ShedLock makes for each run of a job. */
+    @Override
+    boolean endsAtPrepareClose() {
+        return spec.leads || (spec.delaysClose && spec.maxWait == 0);
     }
 
     private boolean waitsForCaller() {

@@ -64,7 +64,7 @@ final class Block {
         }
         INNERMOST.set(this);
         WorkerPool.Job job = hold.core.workers.blocking.prepare(this::interrupt); // which blocks if it has to close a channel
-        hold.ending.onLoss(() -> {
+        hold.notice.onLoss(() -> {
             if (!job.submit()) {
                 interrupt();
             }

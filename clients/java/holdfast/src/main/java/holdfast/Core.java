@@ -33,10 +33,10 @@ final class Core implements Loop.Driver {
     private final CompletableFuture<Boolean> terminated = new CompletableFuture<>();
     private final Map<Thread, ThreadState> threads = Collections.synchronizedMap(new WeakHashMap<>());
     private @Nullable SecureRandom random;
+    private long serveUntil = FOREVER; // set by prepareClose: from when it refuses calls as a close does
     private long drainUntil = FOREVER; // set by close: until when it waits for grants
     private long drainedAt = FOREVER; // from when it waits only for cleanup
     private long nextShortageWarning;
-    private boolean closePrepared;
     private boolean stopped;
     private volatile boolean sweepDue;
 
@@ -97,7 +97,7 @@ final class Core implements Loop.Driver {
     /** Returns why the call cannot start, or null. Releases and other cleanup are accepted for as long as possible. */
     @Nullable HoldfastException register(Call<?> call) {
         boolean cleanup = call.closeDelay() > 0;
-        if (stopped || (drainUntil != FOREVER && !continuesInClose(call)) || (closePrepared && startsAJob(call))) {
+        if (stopped || isRefused(call)) {
             return closed(call.name());
         }
         if (calls.size() >= (cleanup ? 2 * MAX_CALLS : MAX_CALLS)) {
@@ -115,22 +115,25 @@ final class Core implements Loop.Driver {
         return call.closeDelay() > 0 || call instanceof HoldCall; // which ends with its hold
     }
 
-    /** Returns whether the call is a try for a grant that delays a close, as ShedLock makes for each run of a job. */
-    private static boolean startsAJob(Call<?> call) {
-        return call instanceof Acquire acquire && acquire.isTryThatDelaysClose();
+    private boolean isRefused(Call<?> call) {
+        if (drainUntil != FOREVER || loop.now() >= serveUntil) {
+            return !continuesInClose(call);
+        }
+        return serveUntil != FOREVER && call.endsAtPrepareClose();
     }
 
     /** For any thread. Spends {@link #closeWait} until no grant delays a close. */
     void prepareClose() {
-        long deadline = System.nanoTime() + closeWait;
+        long deadline = loop.now() + closeWait;
         CompletableFuture<Boolean> ready = new CompletableFuture<>();
         loop.execute(() -> {
-            closePrepared = true;
-            failCalls(Core::startsAJob);
+            serveUntil = Math.min(serveUntil, deadline);
+            failCalls(this::isRefused);
+            holds.list().forEach(Hold::dismissIfLeader);
             holds.whenNoneDelaysClose(() -> ready.complete(true));
         });
         Parking.uninterruptibly(CompletableFuture.anyOf(ready, terminated), closeWait);
-        closeWait = Math.max(deadline - System.nanoTime(), 0);
+        closeWait = Math.max(deadline - loop.now(), 0);
     }
 
     /** For any thread. Waits up to {@code limit} for the grants that delay it, and returns when the connections are closed. */
@@ -148,6 +151,9 @@ final class Core implements Loop.Driver {
     public long poll() {
         if (sweepDue) {
             sweep();
+        }
+        if (loop.now() >= serveUntil) {
+            failCalls(this::isRefused);
         }
         workers.poll();
         long sleep = pool.poll();

@@ -41,7 +41,7 @@ public final class Grant implements AutoCloseable {
 
     /** Returns whether the lock is held, by the client's own clock. It is correct right after a pause, and false is final. */
     public boolean isHeld() {
-        return hold.isHeld();
+        return hold.isHeld() && !hold.notice.isOver();
     }
 
     /** Returns how much of the lease the client can count on, or zero if the lock is not held. */
@@ -52,8 +52,9 @@ public final class Grant implements AutoCloseable {
     /** Adds a callback that runs once, on another thread, if the lock is lost before its release or has already been lost. */
     public void onLost(Consumer<LockLostException> callback) {
         Checks.notNull("callback", callback);
-        WorkerPool.Job job = hold.core.workers.callbacks.prepare(() -> hold.core.events.call(callback, Objects.requireNonNull(hold.loss())));
-        hold.ending.onLoss(job::submit);
+        WorkerPool.Job job = hold.core.workers.callbacks.prepare(
+                () -> hold.core.events.call(callback, hold.lossFor(Objects.requireNonNull(hold.notice.loss()))));
+        hold.notice.onLoss(job::submit);
     }
 
     /**

@@ -30,6 +30,9 @@ final class Hold {
     final Releases releases;
     final Ending ending = new Ending();
 
+    /** What the program is told of a loss. It is the {@link #ending}, except for a leader: see {@link #dismissIfLeader}. */
+    final Ending notice;
+
     /** Whether the program has the grant. */
     volatile boolean received;
 
@@ -61,6 +64,10 @@ final class Hold {
         granted = core.loop.now();
         extendWhile = ticket.spec.extendWhile;
         autoExtends = extendWhile != null;
+        notice = ticket.spec.leads ? new Ending() : ending;
+        if (ticket.spec.leads) {
+            ending.onLoss(() -> notice.lose(Objects.requireNonNull(ending.loss())));
+        }
         grant = new Grant(this);
         releases = new Releases(this, origin);
     }
@@ -95,9 +102,11 @@ final class Hold {
     /** For any thread. Returns a new exception if the lock has been lost. */
     @Nullable LockLostException loss() {
         LossReason reason = isHeld() ? null : ending.loss();
-        if (reason == null) {
-            return null;
-        }
+        return reason == null ? null : lossFor(reason);
+    }
+
+    /** For any thread. */
+    LockLostException lossFor(LossReason reason) {
         boolean unextended = reason == LossReason.EXPIRED && !autoExtends;
         String advice = unextended ? "; use LockOptions.autoExtend() to keep it while the work runs" : "";
         LockLostException loss = new LockLostException(ticket.key, token, reason, advice);
@@ -130,9 +139,21 @@ final class Hold {
         }
     }
 
+    /** Stops a leader's work as a close would, but keeps the key held and extended until the work has returned. */
+    void dismissIfLeader() {
+        if (ticket.spec.leads && isHeld()) {
+            notice.lose(LossReason.CLOSED);
+        }
+    }
+
+    /** For any thread. Whether the program is told of a loss, which interrupts its work. */
+    boolean reportsLoss() {
+        return ending.loss() != null || notice.loss() != null;
+    }
+
     /** For any thread. Whether it was lost, even if only its release has shown that. */
     boolean wasLost() {
-        return ending.loss() != null || releaseDenied;
+        return reportsLoss() || releaseDenied;
     }
 
     /** For any thread. */

@@ -14,7 +14,7 @@ public enum LossReason {
     DISCONNECTED("its connection was lost", true),
     /** {@link LockOptions#maxHold} has passed. */
     MAX_HOLD("its maximum hold has passed", true),
-    /** The client was closed. The key stays held on the server until it expires. */
+    /** The client was closed, and the key stays held on the server until it expires. {@link Holdfast#prepareClose} also reports it to a leader. */
     CLOSED("the client was closed", false);
 
     final String description;

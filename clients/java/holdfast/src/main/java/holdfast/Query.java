@@ -41,6 +41,11 @@ final class Query extends Call<Query.State> {
     }
 
     @Override
+    boolean endsAtPrepareClose() {
+        return follows;
+    }
+
+    @Override
     void sendTo(Connection connection) {
         received.clear();
         if (!connection.welcome.has(Welcome.HOLDERS)) {

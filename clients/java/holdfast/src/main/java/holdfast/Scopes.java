@@ -9,7 +9,7 @@ final class Scopes {
 
     /** A loss interrupts the work, and takes the place of its result or exception. */
     static <T extends @Nullable Object, E extends Exception> T run(Grant grant, Holdfast.Computation<T, E> work) throws E {
-        if (!grant.isHeld()) {
+        if (!grant.hold.isHeld()) {
             grant.close(); // reports the loss
         }
         T value;
@@ -55,12 +55,12 @@ final class Scopes {
                     return;
                 }
             } catch (Exception e) {
-                if (!grant.hold.wasLost() || (e instanceof InterruptedException && grant.hold.ending.loss() == null)) {
+                if (!grant.hold.wasLost() || (e instanceof InterruptedException && !grant.hold.reportsLoss())) {
                     throw e;
                 }
                 // An interrupt from elsewhere may have ended the work just before the loss was found.
                 for (Throwable thrown : e.getSuppressed()) {
-                    if (thrown instanceof InterruptedException interrupt && grant.hold.ending.loss() == null) {
+                    if (thrown instanceof InterruptedException interrupt && !grant.hold.reportsLoss()) {
                         throw interrupt;
                     }
                 }

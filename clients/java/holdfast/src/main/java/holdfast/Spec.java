@@ -27,6 +27,7 @@ final class Spec {
     boolean bound;
     boolean patient;
     boolean delaysClose;
+    boolean leads;
     byte[] value = {};
     byte[] owner = {}; // empty for the client's
     byte @Nullable [] ticket;
@@ -46,6 +47,7 @@ final class Spec {
         copy.bound = bound;
         copy.patient = patient;
         copy.delaysClose = delaysClose;
+        copy.leads = leads;
         copy.value = value;
         copy.owner = owner;
         copy.ticket = ticket;

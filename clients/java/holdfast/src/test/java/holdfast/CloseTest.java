@@ -10,19 +10,27 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assertions.fail;
 
 import holdfast.testing.Relay;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeoutException;
 import java.util.logging.Logger;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** A client that is closed while it holds locks. */
 class CloseTest extends ServerTestBase {
+    private static final String FIRST_KEY = "0"; // acquireAll holds it while it waits for the test's key
+
     @Test
     void closeWaitsOnlyForGrantsThatDelayIt() throws Exception {
         Grant awaited = client.acquire(key, DEFAULTS.delayClose());
@@ -87,6 +95,92 @@ class CloseTest extends ServerTestBase {
         assertEquals(0, grant.hold.core.closeWait);
         inThread(Executors.callable(client::close)).get(20, SECONDS);
         assertFalse(grant.isHeld());
+    }
+
+    @Test
+    void prepareCloseEndsCandidatesAndFollowers() throws Exception {
+        Grant leader = other.acquire(key);
+        Callable<Boolean> lead = () -> lead(DEFAULTS, grant -> fail("it leads"));
+        Future<?> candidate = inThread(lead);
+        awaitWaiters(1);
+        Follower follower = client.follow(key);
+        follower.next();
+        Future<?> following = inThread(follower::next);
+        client.prepareClose();
+        assertClosed(candidate);
+        assertClosed(following);
+        awaitWaiters(0);
+        leader.close();
+        assertClosed(inThread(lead));
+        assertClosed(inThread(follower::next));
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void prepareCloseStopsALeaderWhoseKeyStaysHeldUntilItReturns(boolean throwing) throws Exception {
+        CompletableFuture<Grant> leading = new CompletableFuture<>();
+        CompletableFuture<LockLostException> told = new CompletableFuture<>();
+        CountDownLatch interrupted = new CountDownLatch(1);
+        CountDownLatch mayReturn = new CountDownLatch(1);
+        Future<Boolean> leader = inThread(() -> {
+            assertThrows(ClosedException.class, () -> lead(DEFAULTS.lease(ofSeconds(3)), grant -> {
+                grant.onLost(told::complete);
+                leading.complete(grant);
+                InterruptedException interrupt = assertThrows(InterruptedException.class, new CountDownLatch(1)::await);
+                interrupted.countDown();
+                mayReturn.await();
+                if (throwing) {
+                    throw interrupt;
+                }
+                Thread.currentThread().interrupt();
+            }));
+            return Thread.interrupted();
+        });
+        Grant grant = leading.get();
+        client.prepareClose();
+        assertFalse(grant.isHeld());
+        assertEquals(LossReason.CLOSED, told.get(20, SECONDS).reason());
+        assertTrue(interrupted.await(20, SECONDS));
+        awaitExtension(grant);
+        assertFalse(isFree());
+        mayReturn.countDown();
+        assertFalse(leader.get(20, SECONDS), "the interrupt has outlasted the work");
+        assertFalse(grant.hold.releaseDenied);
+        assertTrue(isFree());
+    }
+
+    @Test
+    void acquiresEndWhenTheWaitOfPrepareCloseIsOver() throws Exception {
+        Grant held = client.acquire(key, DEFAULTS.autoExtend().lease(ofSeconds(3)));
+        List<Future<?>> waiters = waitInEveryWay(client);
+        awaitWaiters(waiters.size());
+        held.hold.core.closeWait = 100 * Time.MILLI;
+        client.prepareClose();
+        waiters.forEach(CloseTest::assertClosed);
+        awaitWaiters(0);
+        waitInEveryWay(client).forEach(CloseTest::assertClosed);
+        other.tryAcquire(FIRST_KEY).orElseThrow().close();
+        awaitExtension(held);
+        held.close();
+        assertTrue(isFree());
+    }
+
+    @Test
+    void waitsForAnActiveNodeEndWhenTheWaitOfPrepareCloseIsOver() throws Exception {
+        try (Relay relay = new Relay(server); Holdfast closed = server.builder().addresses(relay.address()).patient(true).build()) {
+            Grant released = closed.acquire(key);
+            released.close();
+            relay.down();
+            await("the outage", () -> closed.status().active().isEmpty());
+            List<Future<?>> waiters = new ArrayList<>(waitInEveryWay(closed));
+            waiters.add(inThread(() -> {
+                closed.awaitReady(ofSeconds(3600));
+                return true;
+            }));
+            released.hold.core.closeWait = 100 * Time.MILLI;
+            closed.prepareClose();
+            waiters.forEach(CloseTest::assertClosed);
+        }
     }
 
     @Test
@@ -161,6 +255,29 @@ class CloseTest extends ServerTestBase {
             grant.close();
             assertTrue(isFree());
         }
+    }
+
+    private boolean lead(LockOptions options, Holdfast.Task<InterruptedException> work) throws InterruptedException {
+        client.lead(key, options, work);
+        return true;
+    }
+
+    private List<Future<?>> waitInEveryWay(Holdfast waiter) {
+        return List.of(waiter.acquireAsync(key), waiter.withLockAsync(key, CompletableFuture::completedFuture),
+                inThread(() -> waiter.acquire(key)), inThread(() -> waiter.callWithLock(key, grant -> true)),
+                inThread(() -> waiter.tryWithLock(key, DEFAULTS.maxWait(ofSeconds(3600)), grant -> { })),
+                inThread(() -> waiter.acquireAll(List.of(FIRST_KEY, key))),
+                inThread(Executors.callable(waiter.lock(key, DEFAULTS.delayClose())::lock)));
+    }
+
+    private static void assertClosed(Future<?> call) {
+        await("the end of the call", call::isDone);
+        assertFails(ClosedException.class, call);
+    }
+
+    private static void awaitExtension(Grant grant) {
+        long until = grant.hold.lease.until();
+        await("an extension", () -> grant.hold.lease.until() > until);
     }
 
     /** Closes its client after java.util.logging has shut down. Its observer is blocked. */

@@ -22,7 +22,8 @@ import org.springframework.context.ConfigurableApplicationContext;
 
 /**
  * Closes the clients after the other beans, so that the work that Spring waits for keeps its locks. At a client's own place in Spring's
- * order, {@link Holdfast#prepareClose} only waits for the jobs that delay it, which may use older beans. No other bean changes its place.
+ * order, {@link Holdfast#prepareClose} ends the calls that would keep Spring waiting, and waits for the jobs that delay it, which may use
+ * older beans. No other bean changes its place.
  *
  * <p>Dependencies between the beans would create the client early, or form a cycle with one that needs an executor.
  */

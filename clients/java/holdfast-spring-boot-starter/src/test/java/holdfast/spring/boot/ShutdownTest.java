@@ -4,20 +4,25 @@ import static holdfast.testing.Cluster.await;
 import static java.util.concurrent.TimeUnit.SECONDS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTimeout;
+import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.ClosedException;
 import holdfast.Grant;
 import holdfast.Holdfast;
 import holdfast.LockOptions;
+import java.lang.reflect.Field;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
@@ -37,9 +42,7 @@ import org.springframework.context.annotation.DependsOn;
 import org.springframework.context.annotation.Lazy;
 import org.springframework.context.annotation.Primary;
 import org.springframework.context.annotation.Scope;
-import org.springframework.context.event.ContextClosedEvent;
 import org.springframework.context.event.ContextRefreshedEvent;
-import org.springframework.context.event.EventListener;
 import org.springframework.context.support.DefaultLifecycleProcessor;
 import org.springframework.scheduling.TaskScheduler;
 import org.springframework.scheduling.concurrent.ThreadPoolExecutorFactoryBean;
@@ -289,13 +292,15 @@ class ShutdownTest extends ApplicationTestBase {
         }
     }
 
-    /** The README's remedy for a task that never ends by itself. */
-    static class InterruptedAtShutdown extends BootsExecutor {
-        final List<Future<?>> tasks = new CopyOnWriteArrayList<>();
-
-        @EventListener(ContextClosedEvent.class)
-        void interrupt() {
-            tasks.forEach(task -> task.cancel(true));
+    /** Its executor waits without a limit, like {@code ExecutorService.close}. */
+    static class EndlessWait extends Factory {
+        @Bean
+        @Override
+        ThreadPoolExecutorFactoryBean executor() {
+            ThreadPoolExecutorFactoryBean factory = super.executor();
+            factory.setCorePoolSize(2);
+            factory.setAwaitTerminationSeconds(Integer.MAX_VALUE);
+            return factory;
         }
     }
 
@@ -409,25 +414,63 @@ class ShutdownTest extends ApplicationTestBase {
     }
 
     @Test
-    void interruptEndsALeaderAndAWaiter() throws Exception {
+    void shutdownEndsALeaderAndACandidate() throws Exception {
         String key = "leader-" + System.nanoTime();
-        CountDownLatch started = new CountDownLatch(3); // both tasks, and the work of one
-        try (var application = start(InterruptedAtShutdown.class, AWAIT_TERMINATION); Holdfast observer = server.builder().build()) {
+        CompletableFuture<Boolean> leading = new CompletableFuture<>();
+        CompletableFuture<Boolean> heldToItsEnd = new CompletableFuture<>();
+        try (var application = start(EndlessWait.class); Holdfast observer = server.builder().build()) {
             Holdfast client = application.getBean(Holdfast.class);
-            for (int i = 0; i < 2; i++) {
-                Future<?> task = application.getBean(ThreadPoolTaskExecutor.class).submit(() -> {
-                    started.countDown();
-                    client.lead(key, grant -> {
-                        started.countDown();
-                        Thread.sleep(Long.MAX_VALUE);
-                    });
-                    return null;
+            ExecutorService executor = application.getBean(ExecutorService.class);
+            Callable<Boolean> lead = () -> {
+                client.lead(key, grant -> {
+                    leading.complete(true);
+                    assertThrows(InterruptedException.class, new CountDownLatch(1)::await);
+                    await("the shutdown", executor::isShutdown);
+                    heldToItsEnd.complete(observer.tryAcquire(key).isEmpty());
                 });
-                application.getBean(InterruptedAtShutdown.class).tasks.add(task);
+                return true;
+            };
+            List<Future<?>> tasks = List.of(executor.submit(lead), executor.submit(lead));
+            leading.get(20, SECONDS);
+            awaitWaiter(key);
+            assertTimeoutPreemptively(Duration.ofSeconds(20), application::close);
+            tasks.forEach(ShutdownTest::assertClosed);
+            assertTrue(heldToItsEnd.get(0, SECONDS));
+            observer.acquire(key, LockOptions.defaults().maxWait(Duration.ofSeconds(5))).close();
+        }
+    }
+
+    @Test
+    void shutdownEndsAnAcquireThatWaitsForTooLong() throws Exception {
+        String key = "taken-" + System.nanoTime();
+        try (var application = start(EndlessWait.class); Holdfast holder = server.builder().build()) {
+            Holdfast client = application.getBean(Holdfast.class);
+            holder.acquire(key, LockOptions.defaults().autoExtend());
+            Future<?> task = application.getBean(ExecutorService.class).submit(() -> client.acquire(key));
+            awaitWaiter(key);
+            Object core = field(client, "core").get(client);
+            field(core, "closeWait").setLong(core, Duration.ofMillis(100).toNanos());
+            assertTimeoutPreemptively(Duration.ofSeconds(20), application::close);
+            assertClosed(task);
+        }
+    }
+
+    @Test
+    void tasksTakeTurnsDuringTheShutdown() throws Exception {
+        String key = "turns-" + System.nanoTime();
+        try (var application = start(EndlessWait.class)) {
+            Holdfast client = application.getBean(Holdfast.class);
+            ExecutorService executor = application.getBean(ExecutorService.class);
+            Callable<Boolean> work = () -> client.callWithLock(key, grant -> {
+                await("the shutdown", executor::isShutdown);
+                return grant.isHeld();
+            });
+            List<Future<Boolean>> tasks = List.of(executor.submit(work), executor.submit(work), executor.submit(work)); // the last starts late
+            awaitWaiter(key);
+            assertTimeoutPreemptively(Duration.ofSeconds(20), application::close);
+            for (Future<Boolean> task : tasks) {
+                assertTrue(task.get(0, SECONDS));
             }
-            started.await();
-            assertTimeout(Duration.ofSeconds(30), application::close); // Spring would wait for a minute
-            observer.withLock(key, grant -> { });
         }
     }
 
@@ -446,6 +489,20 @@ class ShutdownTest extends ApplicationTestBase {
             assertThrows(ClosedException.class, () -> client.acquire("closed"));
             assertFalse(executor.isShutdown());
         }
+    }
+
+    private static Field field(Object owner, String name) throws NoSuchFieldException {
+        Field field = owner.getClass().getDeclaredField(name);
+        field.setAccessible(true);
+        return field;
+    }
+
+    private static void awaitWaiter(String key) {
+        await("a waiter", () -> String.valueOf(server.get("/v1/lock?key=" + key)).contains("\"waiters_total\":1"));
+    }
+
+    private static void assertClosed(Future<?> task) {
+        assertInstanceOf(ClosedException.class, assertThrows(ExecutionException.class, () -> task.get(0, SECONDS)).getCause());
     }
 
     private static List<String> endsOf(Class<? extends Recording> source, String... properties) {
