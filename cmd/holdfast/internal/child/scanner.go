@@ -125,8 +125,11 @@ func (s *scanner) orGroups(scanned *snapshot) *snapshot {
 	if scanned != nil {
 		return scanned
 	}
-	last := s.lastSnapshot()
+	last, began := s.lastSnapshot(), time.Now()
 	found := last.extendedBy(listGroupsOf(last.byPID))
+	if time.Since(began) > maxSnapshotAge { // it lacks the processes that started while it stalled
+		found = found.extendedBy(listGroupsOf(found.byPID))
+	}
 	s.members.adopt(found.startTimes())
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -309,3 +309,22 @@ func TestNoSignalOrphansAWorkerWhileItsGroupStalls(t *testing.T) {
 		})
 	}
 }
+
+// macOS collects the PIDs before it stalls, so the listing that ends a stall lacks the newest worker.
+func TestGroupsAreListedAgainAfterTheirStall(t *testing.T) {
+	self, _ := lookUpProcess(unix.Getpid())
+	worker := listedProcess{processID{math.MaxInt32, 1}, unix.Getpid()}
+	t.Cleanup(func() { listJobGroup = listGroup })
+	synctest.Test(t, func(t *testing.T) {
+		listJobGroup = func(int) ([]listedProcess, error) {
+			time.Sleep(time.Minute)
+			listJobGroup = func(int) ([]listedProcess, error) { return append(self, worker), nil }
+			return self, nil
+		}
+		m := &members{}
+		m.addRoots(self)
+		if _, found := newScanner(m).orGroups(nil).byPID[worker.pid]; !found {
+			t.Error("the worker is missed")
+		}
+	})
+}
