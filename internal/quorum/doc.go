@@ -6,7 +6,8 @@
 //
 // The leader's table runs ahead of the log. A few entries are in flight (propose.go),
 // and the events decided meanwhile form the next. Replies wait at the node's gate until
-// that entry commits, which may be before it is on the leader's own disk.
+// that entry commits, which may be before it is on the leader's own disk. Events that nothing
+// waits for, such as a new waiter on a native connection, linger for a few commit times first.
 //
 // A batch cannot be split, because its checksum is known only at its end. The node therefore limits
 // what one step decides: it paces expiry, and limits sweeps and checkpoint chunks. All holders and
@@ -27,7 +28,7 @@
 //
 // The simulation in internal/test/sim catches a seeded fault for each.
 //
-//  1. Every reply, refusals included, waits for an entry proposed after its
+//  1. Every response, refusals included, waits for an entry proposed after its
 //     decision to commit in the same epoch (Barrier, releaseCommitted).
 //  2. So do reads and lock notices (the node's gate).
 //  3. Votes and acknowledgements leave only after fsync. A disk error ends the

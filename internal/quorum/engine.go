@@ -171,6 +171,8 @@ func (e *Engine) Next() replica.Time {
 		return 1<<63 - 1
 	case e.table.applied < e.commitIndex:
 		return e.now
+	case len(e.epoch.unproposedEvents) > 0 && !e.batchDue():
+		return min(e.nextTickAt, e.epoch.eventsDueAt)
 	case e.mayCampaign():
 		return min(e.nextTickAt, e.campaignDueAt())
 	}

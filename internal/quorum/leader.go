@@ -12,7 +12,8 @@ type epochState struct {
 	term             uint64
 	position         replica.Position // the table's position, which is ahead of the log
 	unproposedEvents []byte           // decided and not yet proposed
-	batchWanted      bool             // events or a barrier wait for the next batch
+	eventsDueAt      replica.Time     // when unproposedEvents get a batch although nothing waits for it
+	batchAwaited     bool             // a barrier waits for the next batch
 	batchCount       replica.Seq      // batches proposed so far
 	frozen           bool             // the node was told to park requests
 	memberToRemove   string           // the member that an operator wants removed
@@ -29,18 +30,21 @@ func (e *Engine) Frozen() bool { return e.epoch.frozen }
 // Barrier requests a batch, empty if need be, and returns what ReleaseGate will name when it commits.
 func (e *Engine) Barrier() replica.Position {
 	if !e.transfer.inProgress() { // reads must not hold up a switchover
-		e.epoch.batchWanted = true
+		e.epoch.batchAwaited = true
 	}
 	return replica.Position{Epoch: e.epoch.position.Epoch, Seq: e.epoch.batchCount + 1}
 }
 
-// Pending reports whether a Tick would propose a batch now. Events alone do not,
+// Pending reports whether a Tick would propose a batch now. A step with events does not,
 // so that they and the Barrier of their replies share one entry.
-func (e *Engine) Pending() bool { return e.epoch.active && e.epoch.batchWanted && e.mayPropose() }
+func (e *Engine) Pending() bool { return e.epoch.active && e.batchDue() && e.mayPropose() }
 
 func (e *Engine) queueEvents(events []byte, count int, highest replica.Token) {
 	ep := &e.epoch
-	ep.unproposedEvents, ep.batchWanted = append(ep.unproposedEvents, events...), true
+	if len(ep.unproposedEvents) == 0 {
+		ep.eventsDueAt = e.now.Add(ep.pipeline.linger())
+	}
+	ep.unproposedEvents = append(ep.unproposedEvents, events...)
 	ep.position.Seq += replica.Seq(count)
 	e.mesh.ObserveToken(highest)
 	if len(ep.unproposedEvents) >= e.cfg.BatchBytes {
@@ -84,7 +88,7 @@ func (e *Engine) mayActivate() bool {
 }
 
 func (e *Engine) beginEpoch(in replica.Activated) {
-	e.epoch = epochState{active: true, term: e.hardState.GetTerm(), position: replica.Position{Epoch: in.Epoch}}
+	e.epoch = epochState{active: true, term: e.hardState.GetTerm(), position: replica.Position{Epoch: in.Epoch}, batchAwaited: true}
 	e.transfer = leaderTransfer{}
 	e.queueEvents(in.Run, 1, replica.Token(in.Epoch))
 }

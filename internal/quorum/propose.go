@@ -16,6 +16,13 @@ const (
 	maxBatchesInFlight = 64
 )
 
+// Events that no barrier waits for linger, to share the next batch. On a hot key the last holder
+// queues again just before the new one releases, and a batch of its own would delay that release.
+const (
+	lingerCommits = 3                    // commit times
+	lingerMargin  = 2 * time.Millisecond // for the scheduling of clients
+)
+
 // maxUnappliedBytes limits how far proposals run ahead of this node's disk. The library's own
 // limit would drop proposals, whose events the table already has. Checkpoint chunks may use half.
 func (e *Engine) maxUnappliedBytes() int { return 8 * e.cfg.BatchBytes }
@@ -41,6 +48,8 @@ func (p *pipeline) window() int {
 	return min(max(int(p.shortestCommit/batchSpacing), 1), maxBatchesInFlight)
 }
 
+func (p *pipeline) linger() time.Duration { return lingerCommits*p.shortestCommit + lingerMargin }
+
 // recordCommitTime starts a new measurement when the number of healthy voters has changed, because
 // the fastest majority may then be at another distance.
 func (p *pipeline) recordCommitTime(took time.Duration, healthyVoters int) {
@@ -48,6 +57,14 @@ func (p *pipeline) recordCommitTime(took time.Duration, healthyVoters int) {
 		p.measuredVoters, p.shortestCommit = healthyVoters, 0
 	}
 	p.shortestCommit = min(cmp.Or(p.shortestCommit, took), took)
+}
+
+// batchDue reports whether a batch is to be proposed as soon as the pipeline has room. Events do not
+// linger during a freeze, which every switchover begins with, or a shutdown.
+func (e *Engine) batchDue() bool {
+	ep := &e.epoch
+	eventsDue := e.now >= ep.eventsDueAt || ep.frozen || e.stopDeadline != 0
+	return ep.batchAwaited || (len(ep.unproposedEvents) > 0 && eventsDue)
 }
 
 func (e *Engine) mayPropose() bool {
@@ -58,7 +75,7 @@ func (e *Engine) mayPropose() bool {
 // checkpoint chunks waits for an empty window, so that chunks do not fill it.
 func (e *Engine) mayPipeline() bool {
 	ep, p := &e.epoch, &e.epoch.pipeline
-	return ep.active && e.stepDownReason() == 0 && (ep.batchWanted || len(p.inFlight) == 0) &&
+	return ep.active && e.stepDownReason() == 0 && (e.batchDue() || len(p.inFlight) == 0) &&
 		len(p.inFlight) < p.window() && p.unappliedBytes < e.maxUnappliedBytes() &&
 		e.table.applied >= p.changeIndex && e.nextMembershipChange() == nil
 }
@@ -71,7 +88,7 @@ func (e *Engine) propose() {
 	if change := e.nextMembershipChange(); change != nil {
 		e.epoch.pipeline.changeIndex = e.lastIndex() + 1
 		must(e.raft.ProposeConfChange(change))
-	} else if e.epoch.batchWanted || e.checkpointDue() {
+	} else if e.batchDue() || e.checkpointDue() {
 		e.proposeBatch()
 	}
 	e.drainRaft()
@@ -82,7 +99,7 @@ func (e *Engine) proposeBatch() {
 	b := batch{proposedAt: e.now, position: e.Position(), highest: e.Highest(), checksum: e.state.Sum(), events: ep.unproposedEvents}
 	e.addChunks(&b)
 	data := b.encode()
-	ep.unproposedEvents, ep.batchWanted = ep.unproposedEvents[:0], false
+	ep.unproposedEvents, ep.batchAwaited = ep.unproposedEvents[:0], false
 	if ep.active {
 		ep.batchCount++
 		p.inFlight = append(p.inFlight, inFlightBatch{index: e.lastIndex() + 1, number: ep.batchCount, proposedAt: e.now})

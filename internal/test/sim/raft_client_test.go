@@ -102,7 +102,11 @@ func (cl *raftClient) sendAttempt(op locks.Op) {
 		x := cl.conns[p.rank]
 		if x == nil || x.closed || x.bootID != p.bootID {
 			x = &raftConn{client: cl, proc: p, bootID: p.bootID, pending: map[uint64]locks.Token{}}
-			x.session = p.node.Open(locks.Origin{Owner: "client", Transport: "native"}, x)
+			var sink node.Sink = x
+			if cl.id%2 == 0 { // the others are told their queue positions, as over WebSocket
+				sink = nativeSink{x, &c.silentlyQueued}
+			}
+			x.session = p.node.Open(locks.Origin{Owner: "client", Transport: "native"}, sink)
 			cl.conns[p.rank] = x
 		}
 		x.pending[cmd.Ref] = c.oracle.latestEpoch

@@ -30,6 +30,8 @@ type raftCluster struct {
 	faultsEnded  bool // faults have ended, and clients start nothing new
 	trace        []string
 
+	silentlyQueued int // acquires that were queued without a response
+
 	startedNodes []*node.Node // every node that has run, including those before a restart
 
 	adjustNode []func(*process, *node.Config) // a scenario's changes to the settings of each node

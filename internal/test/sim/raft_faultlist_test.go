@@ -4,7 +4,9 @@ package sim
 var raftMutations = []mutation{
 	{"2: history records what did not commit", "node/history.go", "if committed {", "if committed || true {", 5000},
 	{"6: a replay repeats the history", "node/history.go", "begin.IsZero() || begin.Less(h.recordedUpTo)", "begin.IsZero()", 5000},
-	{"1: a refusal does not wait for a commit", "node/deliver.go", "if len(fx.Replies) > 0 && ", "if len(fx.Replies) > 0 && !fx.Replies[0].Held && ", 100},
+	{"1: a refusal does not wait for a commit", "node/deliver.go", "if awaited > 0 && ", "if awaited > 0 && !fx.Replies[0].Held && ", 100},
+	{"1: a new waiter lets its whole batch bypass the gate", "node/deliver.go", "awaited--", "awaited = 0", 100},
+	{"1: every queue position bypasses the gate", "node/deliver.go", "; silent {", "; silent || true {", 100},
 	{"1: a reply waits only for the entry in flight", "quorum/leader.go", "Seq: e.epoch.batchCount + 1}", "Seq: e.epoch.batchCount}", 500},
 	{"1: a commit releases every batch in flight", "quorum/propose.go", "Seq: b.number}", "Seq: ep.batchCount}", 500},
 	{"2: a read does not wait", "node/confirm.go", "\tn.afterCommitLocked(done)\n", "\tdone(true)\n", 1000},
@@ -29,6 +31,13 @@ var raftMutations = []mutation{
 	{"15: a batch follows a membership change in flight", "quorum/propose.go", "e.table.applied >= p.changeIndex && e.nextMembershipChange() == nil",
 		"(e.table.applied < p.changeIndex || e.nextMembershipChange() == nil)", 500},
 	{"16: a removed leader stays", "quorum/raft.go", "StepDownOnRemoval:         true,", "", 100},
+
+	// Events that nothing waits for linger, but not for long.
+	{"linger: a switchover drops the events", "quorum/propose.go", " || ep.frozen || e.stopDeadline != 0", " || e.stopDeadline != 0", 100},
+	{"linger: a shutdown drops the events", "quorum/propose.go", " || e.stopDeadline != 0", "", 100},
+	{"linger: the events wait for the next tick", "quorum/engine.go", "min(e.nextTickAt, e.epoch.eventsDueAt)", "e.nextTickAt", 100},
+	{"linger: each event restarts the delay", "quorum/leader.go", "if len(ep.unproposedEvents) == 0 {", "if true {", 100},
+	{"linger: a waiter gets a commit of its own", "quorum/leader.go", "e.now.Add(ep.pipeline.linger())", "e.now", 100},
 
 	// These cost time, not safety.
 	{"a new member gets snapshots that it must reject", "quorum/peers.go", "if !confIncludes(", "if false && !confIncludes(", 100},

@@ -27,13 +27,14 @@ func TestRaftSimulation(t *testing.T) {
 		}
 		return
 	}
-	var next, grants, pipelined atomic.Uint64
+	var next, grants, silent, pipelined atomic.Uint64
 	var wg sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		wg.Go(func() {
 			for i := next.Add(1) - 1; i < *raftSeeds && !(*stopAtFirstFailure && t.Failed()); i = next.Add(1) - 1 {
 				c := runRaftSimulation(*firstSeed+i, false)
 				grants.Add(uint64(len(c.oracle.ticketByToken)))
+				silent.Add(uint64(c.silentlyQueued))
 				if c.messages.maxInFlight > 2 {
 					pipelined.Add(1)
 				}
@@ -44,9 +45,9 @@ func TestRaftSimulation(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	t.Logf("ran %d seeds, starting at %d: %d grants, and %d runs with three or more entries in flight", *raftSeeds, *firstSeed, grants.Load(), pipelined.Load())
-	if grants.Load() < 10**raftSeeds || pipelined.Load() < *raftSeeds/4 {
-		t.Error("the workload is too light: want 10 grants per run, and three or more entries in flight in a quarter of the runs")
+	t.Logf("ran %d seeds, starting at %d: %d grants, %d waiters without a response, and %d runs with three or more entries in flight", *raftSeeds, *firstSeed, grants.Load(), silent.Load(), pipelined.Load())
+	if grants.Load() < 10**raftSeeds || silent.Load() < *raftSeeds || pipelined.Load() < *raftSeeds/4 {
+		t.Error("the workload is too light: want 10 grants and one waiter without a response per run, and three or more entries in flight in a quarter of the runs")
 	}
 }
 
