@@ -1,6 +1,7 @@
 package holdfast;
 
 import static holdfast.Time.FOREVER;
+import static holdfast.Time.MILLI;
 import static holdfast.Time.SECOND;
 
 import java.io.IOException;
@@ -122,7 +123,7 @@ final class Core implements Loop.Driver {
         return serveUntil != FOREVER && call.endsAtPrepareClose();
     }
 
-    /** For any thread. Spends {@link #closeWait} until no grant delays a close. */
+    /** For any thread. Spends {@link #closeWait} until no grant delays a close, and then waits for cleanup as a close does. */
     void prepareClose() {
         long deadline = loop.now() + closeWait;
         CompletableFuture<Boolean> ready = new CompletableFuture<>();
@@ -133,7 +134,20 @@ final class Core implements Loop.Driver {
             holds.whenNoneDelaysClose(() -> ready.complete(true));
         });
         Parking.uninterruptibly(CompletableFuture.anyOf(ready, terminated), closeWait);
+        CompletableFuture<Boolean> cleanedUp = new CompletableFuture<>();
+        loop.execute(() -> awaitCleanup(loop.running(), cleanedUp));
+        Parking.uninterruptibly(CompletableFuture.anyOf(cleanedUp, terminated), Math.max(config.releaseRetry(), SECOND));
         closeWait = Math.max(deadline - loop.now(), 0);
+    }
+
+    /** It looks at all calls each time, because a withdrawal can lead to a release. */
+    private void awaitCleanup(long since, CompletableFuture<Boolean> done) {
+        long waited = loop.running() - since;
+        if (calls.stream().anyMatch(call -> call.closeDelay() > waited)) {
+            loop.after(MILLI, () -> awaitCleanup(since, done));
+        } else {
+            done.complete(true);
+        }
     }
 
     /** For any thread. Waits up to {@code limit} for the grants that delay it, and returns when the connections are closed. */

@@ -183,6 +183,30 @@ class CloseTest extends ServerTestBase {
         }
     }
 
+    /** Spring destroys a tunnel that the client depends on as soon as the call has returned. */
+    @Test
+    void prepareCloseFinishesAReleaseThatIsUnderWay() throws Exception {
+        try (Relay relay = new Relay(server); Holdfast closed = server.builder().addresses(relay.address()).releaseRetry(ofSeconds(20)).build()) {
+            Grant grant = closed.acquire(key);
+            relay.refuse(key, Reply.UNAVAILABLE, 6); // for longer than a release in the background would get
+            Future<?> release = grant.releaseAsync();
+            closed.prepareClose();
+            relay.down();
+            assertTrue(isFree());
+            release.get(20, SECONDS);
+        }
+    }
+
+    @Test
+    void prepareCloseDoesNotWaitLongForAReleaseInTheBackground() throws Exception {
+        try (Relay relay = new Relay(server); Holdfast closed = server.builder().addresses(relay.address()).releaseRetry(ofSeconds(600)).build()) {
+            Grant grant = closed.acquire(key);
+            relay.down();
+            grant.hold.releases.abandon(0);
+            inThread(Executors.callable(closed::prepareClose)).get(20, SECONDS);
+        }
+    }
+
     @Test
     void prepareCloseOfAClosedClientReturns() throws Exception {
         client.close();
