@@ -149,6 +149,47 @@ class CloseTest extends ServerTestBase {
         assertTrue(isFree());
     }
 
+    /** These are the steps of {@code lead}, with the call between the grant's arrival and its delivery. */
+    @Test
+    void leaderThatWinsJustBeforePrepareCloseIsStoppedAndKeepsItsKey() throws Exception {
+        Spec spec = LockOptions.specOf(DEFAULTS);
+        spec.leads = true;
+        Core core = client.acquire(key + "-plain").hold.core;
+        Grant grant = new Acquire(core, key, spec).submit().result.get(20, SECONDS);
+        client.prepareClose();
+        assertFalse(grant.isHeld());
+        boolean freeDuringTheWork = Scopes.run(grant, held -> {
+            assertThrows(InterruptedException.class, () -> Thread.sleep(20_000));
+            return isFree();
+        });
+        assertFalse(freeDuringTheWork);
+        assertTrue(isFree());
+    }
+
+    @Test
+    void leaderIsToldTheRealReasonOfALoss() throws Exception {
+        CompletableFuture<LockLostException> told = new CompletableFuture<>();
+        lead(DEFAULTS, grant -> {
+            if (!told.isDone()) {
+                grant.onLost(told::complete);
+                inThread(Executors.callable(() -> server.forceRelease(key))); // the loss interrupts this thread
+                told.join();
+            }
+        });
+        assertEquals(LossReason.FORCED, told.get().reason());
+    }
+
+    @Test
+    void waitersAndQueriesAreServedAfterPrepareClose() throws Exception {
+        Grant held = other.acquire(key);
+        Future<Grant> waiter = client.acquireAsync(key);
+        client.prepareClose();
+        assertThrows(TimeoutException.class, () -> waiter.get(500, MILLISECONDS));
+        client.holders(key);
+        held.close();
+        waiter.get(20, SECONDS).close();
+    }
+
     @Test
     void acquiresEndWhenTheWaitOfPrepareCloseIsOver() throws Exception {
         Grant held = client.acquire(key, DEFAULTS.autoExtend().lease(ofSeconds(3)));
