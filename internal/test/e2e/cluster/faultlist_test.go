@@ -29,7 +29,7 @@ var linearFaults = []struct{ name, file, old, changed, keys string }{
 	{"a resize ignores the holders' limits", "internal/locks/acquire.go", "min(k.slots, p.limit)", "p.limit", semaphoreKeyPattern},
 	{"a slot is counted, not the lowest free one", "internal/locks/acquire.go", "r.Slot = e.Slot", "r.Slot = min(e.Slot, 1) * Slot(t.entries.at(at.entryID).numHolders)", semaphoreKeyPattern},
 	{"a read of the holders waits for no commit", "internal/node/holders.go", "		n.afterCommitLocked(done)\n", "		done(true)\n", semaphoreKeyPattern},
-	{"a grant waits for no commit", "internal/node/deliver.go", "if len(fx.Replies) > 0 && ", "if len(fx.Replies) > 0 && fx.Replies[0].Code != locks.Granted && ", exclusiveKeyPattern},
+	{"a grant waits for no commit", "internal/node/deliver.go", "if awaited > 0 && ", "if awaited > 0 && fx.Replies[0].Code != locks.Granted && ", exclusiveKeyPattern},
 }
 
 // Running the faults takes minutes, so this test reports sooner that one no longer applies to the code.
