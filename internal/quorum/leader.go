@@ -11,6 +11,7 @@ type epochState struct {
 	active           bool
 	term             uint64
 	position         replica.Position // the table's position, which is ahead of the log
+	positionAtStop   replica.Position // what it was when a shutdown was requested
 	unproposedEvents []byte           // decided and not yet proposed
 	eventsDueAt      replica.Time     // when unproposedEvents get a batch although nothing waits for it
 	batchAwaited     bool             // a barrier waits for the next batch

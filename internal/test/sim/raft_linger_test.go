@@ -2,6 +2,7 @@ package sim
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"holdfast/internal/locks"
@@ -121,16 +122,21 @@ var raftLingerScenarios = map[string]func(*raftCluster){
 		pickRandom(c.rand, leader.beginShutdown, func() { leader.runRequest(func() { leader.node.Handoff(c.cfg.Names[1]) }) })()
 		c.expectWaiters(c.awaitNewLeader(leader, 50*time.Millisecond), 1)
 	},
-	"a shutdown without a successor proposes a waiter that has just arrived": func(c *raftCluster) {
+	"a shutdown without a successor commits a waiter that has just arrived": func(c *raftCluster) {
 		leader := c.holdHotKey(new(replySink), 0)
 		for _, follower := range c.nodes[1:3] { // a node that has failed to take over is not asked again for a while
-			c.disks[follower.rank].stalledUntil = c.now + 3*c.cfg.FailureTimeout/2
+			c.isolate(follower)
 			leader.runRequest(func() { leader.node.Handoff(c.cfg.Names[follower.rank]) })
 			c.run(2 * c.cfg.FailureTimeout)
+			for _, l := range slices.Clone(follower.peerConns) { // with the request to campaign
+				l.reset()
+			}
+			c.expect(c.awaitHealthy() == leader, "the switchover has succeeded")
 		}
-		leader = c.awaitHealthy()
 		c.queueSilently(leader, new(replySink))
 		leader.beginShutdown()
+		c.run(oneCommit)
+		c.expect(!leader.up, "the shutdown takes longer than one commit")
 		c.expectWaiters(c.awaitNewLeader(leader, 3*time.Second), 1)
 	},
 	"whatever a client waits for takes one commit after a new waiter": func(c *raftCluster) {
