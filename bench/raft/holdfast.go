@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"os/exec"
@@ -12,12 +13,14 @@ import (
 
 // holdfast is the lockService for Holdfast. It runs with its defaults, except that failback is off,
 // because etcd has none.
-type holdfast struct{}
+type holdfast struct {
+	path string // of the server; empty for -holdfastd
+}
 
 var clusterSecret = rand.Text()
 
-func (holdfast) command(m *member, peers string) *exec.Cmd {
-	cmd := exec.Command(*holdfastPath)
+func (h holdfast) command(m *member, peers string) *exec.Cmd {
+	cmd := exec.Command(cmp.Or(h.path, *holdfastPath))
 	cmd.Env = []string{
 		"HOLDFAST_CLUSTER_MODE=raft", "HOLDFAST_PREEMPT=false", "HOLDFAST_PEERS=" + peers, "HOLDFAST_CLUSTER_SECRET=" + clusterSecret,
 		"HOLDFAST_NODE=" + m.name, "HOLDFAST_DATA_DIR=" + m.dir, "HOLDFAST_NATIVE_ADDR=" + m.clientAddr, "HOLDFAST_HTTP_ADDR=" + m.peerAddr,

@@ -26,10 +26,11 @@ import (
 
 var (
 	holdfastPath   = flag.String("holdfastd", "../bin/holdfastd", "the Holdfast server")
+	baselinePath   = flag.String("baseline", "", "another build of the server, for the part baseline")
 	cliPath        = flag.String("holdfast", "../bin/holdfast", "the Holdfast CLI, for the part redis-proxy")
 	etcdPath       = flag.String("etcd", "../bin/bench-etcd", "the etcd server, built from bench/etcd")
 	dataRoot       = flag.String("dir", "../bin", "where both keep their data: a directory on a real disk")
-	benchmarkNames = flag.String("parts", "throughput,gaps,recovery,followers", "any of throughput, gaps, recovery, followers, memory, endurance, redis-proxy and crowds")
+	benchmarkNames = flag.String("parts", "throughput,gaps,recovery,followers", "any of throughput, gaps, recovery, followers, memory, endurance, redis-proxy, crowds and baseline")
 	rounds         = flag.Int("rounds", 5, "measurements per median")
 	roundTime      = flag.Duration("round", 2*time.Second, "length of one throughput measurement")
 	heldKeys       = flag.Int("keys", 1_000_000, "keys held during recovery, memory and endurance")
@@ -39,7 +40,7 @@ var (
 
 var benchmarksByName = map[string]func(context.Context) error{
 	"throughput": measureThroughput, "gaps": measureFailoverGaps, "recovery": measureRecovery, "followers": measureFollowers, "endurance": measureEndurance,
-	"memory": measureMemory, "redis-proxy": measureRedisProxy, "crowds": measureCrowds,
+	"memory": measureMemory, "redis-proxy": measureRedisProxy, "crowds": measureCrowds, "baseline": measureAgainstBaseline,
 }
 
 func main() {

@@ -33,29 +33,39 @@ func (s loadShape) String() string {
 	return fmt.Sprintf("%d × %d", s.clients, s.depth)
 }
 
+// network is a distance between the nodes, with the loads to measure there.
+type network struct {
+	name      string
+	roundTrip time.Duration
+	loads     []loadShape
+}
+
+// rowPrinter measures one load on two clusters, and prints the result.
+type rowPrinter func(ctx context.Context, ours, theirs *cluster, network string, load loadShape) error
+
+// compare starts a cluster of Holdfast and one of the other service, and prints a row for each load.
+func (n network) compare(ctx context.Context, other lockService, printRow rowPrinter) error {
+	return withCluster(ctx, holdfast{}, n.roundTrip, func(ours *cluster, _ *member) error {
+		return withCluster(ctx, other, n.roundTrip, func(theirs *cluster, _ *member) error {
+			for _, load := range n.loads {
+				if err := printRow(ctx, ours, theirs, n.name, load); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	})
+}
+
 // measureThroughput compares the lock rates of Holdfast and etcd at several distances between nodes.
 func measureThroughput(ctx context.Context) error {
 	printHeader("round trip between nodes", "clients × depth", "Holdfast, locks/s", "etcd, locks/s", "ratio (range)")
-	for _, network := range []struct {
-		name      string
-		roundTrip time.Duration
-		loads     []loadShape
-	}{
+	for _, n := range []network{
 		{"loopback", 0, []loadShape{{clients: 1, depth: 1}, {clients: 50, depth: 1}, pipelinedLoad, handoffLoad}},
 		{"2 ms", 2 * time.Millisecond, []loadShape{{clients: 8, depth: 1}, handoffLoad}},
 		{"20 ms", 20 * time.Millisecond, []loadShape{{clients: 50, depth: 1}}},
 	} {
-		err := withCluster(ctx, holdfast{}, network.roundTrip, func(ours *cluster, _ *member) error {
-			return withCluster(ctx, etcd{}, network.roundTrip, func(theirs *cluster, _ *member) error {
-				for _, load := range network.loads {
-					if err := compareRates(ctx, ours, theirs, network.name, load); err != nil {
-						return err
-					}
-				}
-				return nil
-			})
-		})
-		if err != nil {
+		if err := n.compare(ctx, etcd{}, compareRates); err != nil {
 			return err
 		}
 	}
@@ -81,12 +91,22 @@ func compareRates(ctx context.Context, ours, theirs *cluster, network string, lo
 	return nil
 }
 
-// measureRate returns the locks acquired and released per second at the leader. It counts until the
-// last worker is done: etcd completes deep pipelines in waves, which a fixed window would miscount.
+// measureRate returns the locks acquired and released per second at the leader.
 func (c *cluster) measureRate(ctx context.Context, s loadShape, d time.Duration) (float64, error) {
+	sample, err := c.measureLoad(ctx, s, d)
+	return sample.rate(), err
+}
+
+type loadSample struct{ locks, seconds float64 }
+
+func (s loadSample) rate() float64 { return s.locks / s.seconds }
+
+// measureLoad counts until the last worker is done: etcd completes deep pipelines in waves, which a
+// fixed window would miscount.
+func (c *cluster) measureLoad(ctx context.Context, s loadShape, d time.Duration) (loadSample, error) {
 	leader, err := c.start(ctx)
 	if err != nil {
-		return 0, err
+		return loadSample{}, err
 	}
 	var began time.Time
 	var completed *atomic.Int64
@@ -95,9 +115,9 @@ func (c *cluster) measureRate(ctx context.Context, s loadShape, d time.Duration)
 		return sleep(ctx, d)
 	})
 	if err != nil {
-		return 0, err
+		return loadSample{}, err
 	}
-	return float64(completed.Load()) / time.Since(began).Seconds(), nil
+	return loadSample{float64(completed.Load()), time.Since(began).Seconds()}, nil
 }
 
 // underLoad runs a load until observe returns. A failed request ends it with an error.
