@@ -1,12 +1,14 @@
 // A server that does not know a lock, such as one that has restarted without a journal, can grant its key to the same client
 // again. That proves the loss of the earlier lock. Two grants of a semaphore are not compared.
 
+import { Registry } from "./registry.js";
+
 /** @typedef {import("./hold.js").Hold} Hold */
 
 /** The held locks by key. Those of one key do not conflict, so a grant that fits one of them fits all. */
 export class KeyIndex {
-  /** @type {Map<string, Set<Hold>>} */
-  #holds = new Map();
+  /** @type {Registry<string, Set<Hold>>} */
+  #holds = new Registry();
 
   /** @param {Hold} hold */
   add(hold) {
