@@ -35,6 +35,8 @@ export const PASSING = [5, 6];
 
 export const UNAVAILABLE = 6;
 
+const doNothing = () => {};
+
 /** The outcome of a try that has to be repeated. */
 export class Retry {
   /**
@@ -155,13 +157,16 @@ export class Trip {
       let callOff;
       /** @param {T | typeof LATE | typeof STOPPED} value */
       const done = (value) => {
-        this.#wake = () => {};
+        this.#wake = doNothing;
         cancel();
         callOff?.();
         resolve(value);
       };
       const cancel = afterRunning(ms, () => done(LATE), this.until);
-      this.#wake = () => done(STOPPED);
+      // V8 allocates a function that is assigned directly to a property in the old generation. From there it would keep the
+      // whole operation alive until a full garbage collection.
+      const wake = () => done(STOPPED);
+      this.#wake = wake;
       callOff = begin(done);
     });
   }
@@ -333,10 +338,12 @@ export class Trip {
     const ms = Math.min(waitMs + (this.tryMs || TRY_MS * 2 ** Math.min(this.#late, 8)), Math.max(this.#leftMs, 0));
     /** @type {Answer | symbol} */
     const answer = await this.wait(ms, (done) => {
-      call.settle = (answer) => {
+      /** @param {Answer} answer */
+      const settleBoth = (answer) => {
         done(answer);
         settle(answer);
       };
+      call.settle = settleBoth; // not assigned directly: see `wait`
       return () => void (call.settle = settle);
     });
     if (typeof answer === "symbol") {
