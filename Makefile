@@ -163,8 +163,12 @@ bench-crowds: setup build ## 1,000 and 10,000 connections at once, beside Redis 
 bench-java: setup build ## the Java client beside Redisson on Redis and Curator on ZooKeeper, or with BASELINE=COMMIT beside that commit's client; half an hour or more
 	bench/java/run.sh
 
+.PHONY: bench-cost
+bench-cost: setup ## count instructions per lock, beside the last release
+	bench/instructions.sh $(COSTFLAGS)
+
 .PHONY: figures
-figures: compare bench-raft bench-redis-proxy bench-crowds bench-java ## the benchmarks of docs/internals/performance.md; needs an idle machine
+figures: compare bench-cost bench-raft bench-redis-proxy bench-crowds bench-java ## the benchmarks of docs/internals/performance.md; needs an idle machine
 	go test ./cmd/holdfast/internal/bench -run '^$$' -bench Gateway -benchtime 2s -count 3
 	go -C bench run ./raft -parts=memory,endurance
 	TEST_ALONE=1 go test ./internal/test/e2e -run '^TestAttacks$$' -count=1 -v

@@ -16,6 +16,7 @@ needed=( # command:package
     nginx:nginx # examples/proxy
     tinyproxy:tinyproxy-bin # the CLI is tested through it
     redis-server:redis-server # make compare, Celery's broker, and the Redis proxy is compared with it
+    valgrind:valgrind # make bench-cost
     php:php-cli # Laravel is tested with the Redis proxy
     javac:default-jdk-headless # the Java client, and the Java libraries that are tested with the Redis proxy
     mvn:maven # builds the client and fetches the libraries

@@ -4,6 +4,7 @@
 // load generator on loopback. It prints a Markdown table and draws it as an SVG.
 // A second table has the rates of the client libraries.
 // docs/internals/performance.md describes the method; "make compare" runs it.
+// With -instructions it counts the server's instructions per lock instead, as "make bench-cost" does.
 package main
 
 import (
@@ -27,6 +28,8 @@ type options struct {
 	heldKeys      int
 	titleFilter   string
 	svgPath       string
+	instructions  bool
+	functions     int
 }
 
 func main() {
@@ -40,8 +43,14 @@ func main() {
 	flag.IntVar(&o.heldKeys, "keys", 1_000_000, "keys to acquire and hold")
 	flag.StringVar(&o.titleFilter, "only", "", "run only the workloads whose title matches this `regexp`")
 	flag.StringVar(&o.svgPath, "svg", "", "write the chart to this `file`")
+	flag.BoolVar(&o.instructions, "instructions", false, "only count the instructions per lock of -holdfastd and -baseline; needs valgrind")
+	flag.IntVar(&o.functions, "functions", 0, "with -instructions, list this many of the costliest functions")
 	flag.Parse()
-	if err := compare(o, os.Stdout); err != nil {
+	run := compare
+	if o.instructions {
+		run = reportInstructions
+	}
+	if err := run(o, os.Stdout); err != nil {
 		log.Fatal(err)
 	}
 }

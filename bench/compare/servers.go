@@ -58,12 +58,16 @@ func holdfastStarter(program string, settings ...string) serverStarter {
 			return err
 		}
 		s.addr, s.httpAddr = s.reserveAddr(), s.reserveAddr()
-		env := []string{"HOLDFAST_NATIVE_ADDR=" + s.addr, "HOLDFAST_HTTP_ADDR=" + s.httpAddr, "HOLDFAST_LOG_LEVEL=error", "HOLDFAST_DATA_DIR=data"}
-		if err := s.spawn(append(env, settings...), program); err != nil {
+		if err := s.spawn(append(s.nodeSettings(), settings...), program); err != nil {
 			return err
 		}
 		return retryUntilReady(s.checkReady)
 	}
+}
+
+// nodeSettings returns the environment of a single node on s's addresses.
+func (s *server) nodeSettings() []string {
+	return []string{"HOLDFAST_NATIVE_ADDR=" + s.addr, "HOLDFAST_HTTP_ADDR=" + s.httpAddr, "HOLDFAST_LOG_LEVEL=error", "HOLDFAST_DATA_DIR=data"}
 }
 
 // viaHTTPPort wraps start to direct the load at the node's HTTP port.
