@@ -74,6 +74,9 @@ func (d *displayClock) confirm(now locks.Time, step time.Duration) {
 	}
 }
 
+// hasSteppedForward reports whether history time differs from monotonic time.
+func (d *displayClock) hasSteppedForward() bool { return d.forward.list.Load() != nil }
+
 // historyTime converts the present, or the beginning of a current hold or wait.
 func (d *displayClock) historyTime(t locks.Time) locks.Time {
 	return t.Add(d.forward.at(max(t, locks.Time(d.confirmedAt.Load()))))
