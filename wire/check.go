@@ -69,8 +69,10 @@ func (r *Request) checkAcquire() error {
 	if err := r.checkWeight(); err != nil {
 		return err
 	}
-	if err := CheckOwner(r.Owner); err != nil {
-		return err
+	if len(r.Owner) > 0 {
+		if err := CheckOwner(r.Owner); err != nil {
+			return err
+		}
 	}
 	if len(r.Value) == 0 {
 		return nil

@@ -95,11 +95,13 @@ func appendFrame(dst []byte, op Op, flagsOrStatus byte, id uint32, key []byte, f
 	size := HeaderBytes + k + fieldBytes
 	all = slices.Grow(dst, size)[:len(dst)+size]
 	f := all[len(dst):]
-	binary.BigEndian.PutUint32(f, uint32(size-4))
-	f[4] = byte(op)
-	f[5] = flagsOrStatus
-	binary.BigEndian.PutUint16(f[6:], uint16(k))
-	binary.BigEndian.PutUint32(f[8:], id)
+	header := (*[HeaderBytes]byte)(f) // one bounds check for all its fields
+	binary.BigEndian.PutUint32(header[:], uint32(size-4))
+	header[4] = byte(op)
+	header[5] = flagsOrStatus
+	binary.BigEndian.PutUint16(header[6:], uint16(k))
+	binary.BigEndian.PutUint32(header[8:], id)
+	fields = f[HeaderBytes+k:]
 	copy(f[HeaderBytes:], key)
-	return all, f[HeaderBytes+k:]
+	return all, fields
 }
