@@ -10,6 +10,7 @@ package history
 import (
 	"encoding/binary"
 	"iter"
+	"slices"
 	"time"
 
 	"holdfast/internal/locks"
@@ -160,9 +161,9 @@ func (b *Batch) Add(end *locks.Ending) {
 	remoteAt := ownerAt + len(owner)
 	identityAt := remoteAt + len(remote)
 	size, start := identityAt+len(identity), len(*b)
-	*b = append(*b, make([]byte, size)...)
+	*b = slices.Grow(*b, size)[:start+headerBytes]
 
-	e := packedRecord((*b)[start:])
+	e := packedRecord((*b)[start:])[:headerBytes:headerBytes] // all of which is written below
 	ended := truncateToMillis(end.At)
 	e.setEndTime(ended)
 	littleEndian.PutUint64(e[offsetID:], recordID(end))
@@ -172,10 +173,10 @@ func (b *Batch) Add(end *locks.Ending) {
 	e[offsetOutcome] = byte(end.Reason)
 	e[offsetClass] = byte(classOf(end))
 	littleEndian.PutUint64(e[offsetTextEnds:], uint64(ownerAt)|uint64(remoteAt)<<16|uint64(identityAt)<<32|uint64(size)<<48)
-	copy(e[headerBytes:], end.Key)
-	copy(e[ownerAt:], owner)
-	copy(e[remoteAt:], remote)
-	copy(e[identityAt:], identity)
+	record := append(*b, end.Key...)
+	record = append(record, owner...)
+	record = append(record, remote...)
+	*b = append(record, identity...)
 	if lowest, ok := end.Slot.Number(); ok && end.MoreSlots.Weight() == e.weight() {
 		e[offsetClass] |= flagSlots
 		*b = binary.BigEndian.AppendUint16(*b, uint16(lowest))
