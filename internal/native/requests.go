@@ -25,7 +25,8 @@ type batch struct {
 func (c *conn) handleFrames(b *batch) closeReason {
 	r := &b.request
 	for {
-		n, err := r.Decode(c.in.bytes())
+		unread := c.in.bytes()
+		n, err := r.Decode(unread)
 		if err != nil {
 			c.runBatch(b)
 			return c.rejectMalformed(err)
@@ -34,7 +35,7 @@ func (c *conn) handleFrames(b *batch) closeReason {
 			c.runBatch(b)
 			return stillOpen
 		}
-		if reason := c.handleOrDefer(r, c.in.bytes()[:n], b); reason != stillOpen {
+		if reason := c.handleOrDefer(r, unread[:n], b); reason != stillOpen {
 			return reason
 		}
 		c.in.consumeFrame(n)
