@@ -83,17 +83,22 @@ func (c *claim) asDeadline(id uint32) deadline {
 
 func (t *Table) deadlineOf(id uint32) deadline { return t.claims.at(id).asDeadline(id) }
 
+// isScheduled reports whether c is in the deadline queue.
+func (c *claim) isScheduled() bool { return c.heapPos != 0 || c.chainPrev != 0 }
+
 // setDeadline schedules the claim's expiry after all equal deadlines, or unschedules it if it never
 // expires.
 func (t *Table) setDeadline(id uint32) {
-	t.clearDeadline(id)
 	h, c := &t.deadlines, t.claims.at(id)
+	if c.isScheduled() {
+		t.clearDeadline(id)
+	}
 	if c.expiresAt() == Never {
 		return
 	}
 	h.lastSeq++
 	c.deadlineSeq = h.lastSeq
-	d := t.deadlineOf(id)
+	d := c.asDeadline(id)
 	last := h.chainTailFor(d.sortKey)
 	if last.claimID != 0 && last.sortKey <= d.sortKey {
 		c.chainPrev = last.claimID
@@ -114,7 +119,7 @@ func (t *Table) updateDeadline(id uint32, before Time) {
 
 func (t *Table) clearDeadline(id uint32) {
 	c := t.claims.at(id)
-	if c.heapPos == 0 && c.chainPrev == 0 {
+	if !c.isScheduled() {
 		return
 	}
 	if c.chainNext != 0 {
