@@ -93,15 +93,14 @@ func appendFrame(dst []byte, op Op, flagsOrStatus byte, id uint32, key []byte, f
 			op, k, fieldBytes, MaxKeyBytes, maxBodyBytes))
 	}
 	size := HeaderBytes + k + fieldBytes
-	all = slices.Grow(dst, size)[:len(dst)+size]
-	f := all[len(dst):]
-	header := (*[HeaderBytes]byte)(f) // one bounds check for all its fields
+	all = slices.Grow(dst, size)[:len(dst)+HeaderBytes]
+	header := (*[HeaderBytes]byte)(all[len(dst):]) // one bounds check for all its fields
 	binary.BigEndian.PutUint32(header[:], uint32(size-4))
 	header[4] = byte(op)
 	header[5] = flagsOrStatus
 	binary.BigEndian.PutUint16(header[6:], uint16(k))
 	binary.BigEndian.PutUint32(header[8:], id)
-	fields = f[HeaderBytes+k:]
-	copy(f[HeaderBytes:], key)
-	return all, fields
+	all = append(all, key...)
+	end := len(all) + fieldBytes
+	return all[:end], all[len(all):end]
 }

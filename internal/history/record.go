@@ -161,9 +161,9 @@ func (b *Batch) Add(end *locks.Ending) {
 	remoteAt := ownerAt + len(owner)
 	identityAt := remoteAt + len(remote)
 	size, start := identityAt+len(identity), len(*b)
-	*b = slices.Grow(*b, size)[:start+headerBytes]
+	grown := slices.Grow(*b, size)[:start+headerBytes]
 
-	e := packedRecord((*b)[start:])[:headerBytes:headerBytes] // all of which is written below
+	e := packedRecord(grown[start : start+headerBytes]) // the header, all of which is written below
 	ended := truncateToMillis(end.At)
 	e.setEndTime(ended)
 	littleEndian.PutUint64(e[offsetID:], recordID(end))
@@ -173,15 +173,18 @@ func (b *Batch) Add(end *locks.Ending) {
 	e[offsetOutcome] = byte(end.Reason)
 	e[offsetClass] = byte(classOf(end))
 	littleEndian.PutUint64(e[offsetTextEnds:], uint64(ownerAt)|uint64(remoteAt)<<16|uint64(identityAt)<<32|uint64(size)<<48)
-	record := append(*b, end.Key...)
-	record = append(record, owner...)
-	record = append(record, remote...)
-	*b = append(record, identity...)
+	grown = append(grown, end.Key...)
+	grown = append(grown, owner...)
+	grown = append(grown, remote...)
+	if identity != "" {
+		grown = append(grown, identity...)
+	}
 	if lowest, ok := end.Slot.Number(); ok && end.MoreSlots.Weight() == e.weight() {
 		e[offsetClass] |= flagSlots
-		*b = binary.BigEndian.AppendUint16(*b, uint16(lowest))
-		*b = append(*b, end.MoreSlots...)
+		grown = binary.BigEndian.AppendUint16(grown, uint16(lowest))
+		grown = append(grown, end.MoreSlots...)
 	}
+	*b = grown
 }
 
 // truncateToMillis rounds t down to a millisecond. Tokens follow the clock, and a hold ends when
