@@ -43,11 +43,14 @@ func (t *Table) addHolder(e *keyEntry, id uint32) {
 func (t *Table) removeHolder(e *keyEntry, id uint32) {
 	e.numHolders--
 	c := t.claims.at(id)
-	if id == e.rootHolder {
-		e.rootHolder = t.meldSiblings(c.child)
-	} else {
+	switch {
+	case id != e.rootHolder:
 		t.cutSubtree(c, id)
 		e.rootHolder = t.meldHeaps(e.rootHolder, t.meldSiblings(c.child))
+	case c.child != 0:
+		e.rootHolder = t.meldSiblings(c.child)
+	default: // the only holder
+		e.rootHolder = 0
 	}
 	c.next = 0
 	c.prev = 0

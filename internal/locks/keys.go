@@ -19,8 +19,9 @@ func newLongKeys() longKeys {
 	}
 }
 
-// at returns the storage of the n-byte key with that ID.
-func (k *longKeys) at(id uint32, n int) []byte {
+// of returns the storage of e's key, which must be long.
+func (k *longKeys) of(e *keyEntry) []byte {
+	id, n := e.longKeyID(), int(e.keyLen)
 	switch {
 	case n <= 32:
 		return k.slab32.at(id)[:n]
@@ -74,7 +75,7 @@ func (t *Table) keyOf(e *keyEntry) []byte {
 	if e.keyLen <= maxInlineKey {
 		return e.inlineKey[:e.keyLen]
 	}
-	return t.longKeys.at(e.longKeyID(), int(e.keyLen))
+	return t.longKeys.of(e)
 }
 
 // findEntry returns the ID of the key's entry, or 0 if the key has no claims.
@@ -96,7 +97,7 @@ func (t *Table) newEntry(key []byte, hash uint32, slots uint16) uint32 {
 	copy(e.inlineKey[:], key)
 	if len(key) > maxInlineKey {
 		e.setLongKeyID(t.longKeys.alloc(len(key)))
-		copy(t.longKeys.at(e.longKeyID(), len(key)), key)
+		copy(t.longKeys.of(e), key)
 	}
 	t.byKey.insert(id, hash)
 	t.keyBytes += int64(len(key))
