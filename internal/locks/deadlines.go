@@ -61,8 +61,8 @@ func (h *deadlineQueue) earliest() Time {
 // slot a new chain will take.
 func (h *deadlineQueue) chainTailFor(sortKey int64) *deadline {
 	best := &h.chainTails[0]
-	for i := range h.chainTails[1:] {
-		d := &h.chainTails[i+1]
+	for i := 1; i < len(h.chainTails); i++ {
+		d := &h.chainTails[i]
 		switch {
 		case d.sortKey > sortKey && best.sortKey <= sortKey: // best can be appended to, and d cannot
 		case d.sortKey > best.sortKey || (d.sortKey <= sortKey && best.sortKey > sortKey):
