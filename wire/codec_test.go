@@ -167,6 +167,15 @@ func TestCheckFindsWhatDecodeWouldRefuse(t *testing.T) {
 	}
 }
 
+func TestCheckValidatesTheOwnerOfAnAcquire(t *testing.T) {
+	for owner, valid := range map[string]bool{"": true, "a": true, "\x01": false, strings.Repeat("a", MaxOwnerBytes+1): false} {
+		err := (&Request{Op: OpAcquire, Key: []byte("jobs"), Owner: []byte(owner)}).Check()
+		if (err == nil) != valid || (err != nil && !strings.HasPrefix(err.Error(), "owner:")) {
+			t.Errorf("owner %q: %v", owner, err)
+		}
+	}
+}
+
 func mustPanic(t *testing.T, f func()) {
 	t.Helper()
 	defer func() {
