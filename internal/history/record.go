@@ -161,7 +161,7 @@ func (b *Batch) Add(end *locks.Ending) {
 	remoteAt := ownerAt + len(owner)
 	identityAt := remoteAt + len(remote)
 	size, start := identityAt+len(identity), len(*b)
-	grown := slices.Grow(*b, size)[:start+headerBytes]
+	grown := slices.Grow(*b, size)[:start+headerBytes] // with room for the texts, so that appending them does not move e
 
 	e := packedRecord(grown[start : start+headerBytes]) // the header, all of which is written below
 	ended := truncateToMillis(end.At)
