@@ -43,6 +43,7 @@ var seededFaults = []struct{ name, file, old, changed string }{
 	{"a merge overlooks a release on the other side", "internal/locks/commands.go", "t.recordDenied(now, c)", ""},
 	{"a repeated acquire loses its queue position", "internal/locks/acquire.go", "if !t.expireIfDue(now, id, fx) {",
 		"if t.claims.at(id).state == waiting && !t.isConnected(t.claims.at(id).session) { t.removeWaiter(now, id, ByCancel, fx) } else if !t.expireIfDue(now, id, fx) {"},
+	{"events that have lingered are left out of their batch", "internal/quorum/propose.go", "\te.addChunks(&b)\n", "if !ep.batchAwaited { b.events = nil }\ne.addChunks(&b)\n"},
 	{"a limit applies too early", "internal/locks/acquire.go", "t.entries.count >= t.cfg.MaxKeys", "2*t.entries.count >= t.cfg.MaxKeys"},
 
 	// A merge goes by what clients were told.

@@ -36,6 +36,7 @@ var raftMutations = []mutation{
 	{"linger: a switchover drops the events", "quorum/propose.go", " || ep.frozen || e.stopDeadline != 0", " || e.stopDeadline != 0", 100},
 	{"linger: a shutdown drops the events", "quorum/transfer.go", " || committing)", " || committing && false)", 100},
 	{"linger: a shutdown waits for the delay", "quorum/propose.go", " || e.stopDeadline != 0", "", 100},
+	{"linger: the events are left out of their batch", "quorum/propose.go", "\te.addChunks(&b)\n", "if !ep.batchAwaited { b.events = nil }\ne.addChunks(&b)\n", 100},
 	{"linger: the events wait for the next tick", "quorum/engine.go", "min(e.nextTickAt, e.epoch.eventsDueAt)", "e.nextTickAt", 100},
 	{"linger: each event restarts the delay", "quorum/leader.go", "if len(ep.unproposedEvents) == 0 {", "if true {", 100},
 	{"linger: a waiter gets a commit of its own", "quorum/leader.go", "e.now.Add(ep.pipeline.linger())", "e.now", 100},
