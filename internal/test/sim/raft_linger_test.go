@@ -68,6 +68,19 @@ func (c *raftCluster) lastIndexOfFollower() uint64 {
 	return entries[len(entries)-1].GetIndex()
 }
 
+// ruleOutSuccessors lets a switchover to each follower fail.
+func (c *raftCluster) ruleOutSuccessors(leader *process) {
+	for _, follower := range c.nodes[1:3] { // a node that has failed to take over is not asked again for a while
+		c.isolate(follower)
+		leader.runRequest(func() { leader.node.Handoff(c.cfg.Names[follower.rank]) })
+		c.run(2 * c.cfg.FailureTimeout)
+		for _, l := range slices.Clone(follower.peerConns) { // with the request to campaign
+			l.reset()
+		}
+		c.expect(c.awaitHealthy() == leader, "the switchover has succeeded")
+	}
+}
+
 // loopOnHotKey acquires and releases "hot" for ever, and counts the grants.
 func (c *raftCluster) loopOnHotKey(p *process, grants *int) {
 	var session *node.Session
@@ -124,20 +137,36 @@ var raftLingerScenarios = map[string]func(*raftCluster){
 	},
 	"a shutdown without a successor commits a waiter that has just arrived": func(c *raftCluster) {
 		leader := c.holdHotKey(new(replySink), 0)
-		for _, follower := range c.nodes[1:3] { // a node that has failed to take over is not asked again for a while
-			c.isolate(follower)
-			leader.runRequest(func() { leader.node.Handoff(c.cfg.Names[follower.rank]) })
-			c.run(2 * c.cfg.FailureTimeout)
-			for _, l := range slices.Clone(follower.peerConns) { // with the request to campaign
-				l.reset()
-			}
-			c.expect(c.awaitHealthy() == leader, "the switchover has succeeded")
-		}
+		c.ruleOutSuccessors(leader)
 		c.queueSilently(leader, new(replySink))
 		leader.beginShutdown()
 		c.run(oneCommit)
 		c.expect(!leader.up, "the shutdown takes longer than one commit")
 		c.expectWaiters(c.awaitNewLeader(leader, 3*time.Second), 1)
+	},
+	"a shutdown without a successor ends in time although commits are slow": func(c *raftCluster) {
+		leader := c.holdHotKey(new(replySink), 0)
+		c.ruleOutSuccessors(leader)
+		c.setLatencies(c.cfg.FailureTimeout*7/10, c.cfg.FailureTimeout*9/10) // slow, but nothing counts as failed
+		for _, d := range c.disks {
+			d.minSyncLatency = d.maxSyncLatency
+		}
+		for range 6 { // the first batches fill the pipeline
+			c.queueSilently(leader, new(replySink))
+			c.run(5 * oneCommit)
+			leader.runRequest(func() { leader.node.RunDue() })
+		}
+		leader.beginShutdown()
+		c.waitFor(3*c.cfg.FailureTimeout+100*time.Millisecond, "the leader to exit", func() bool { return !leader.up })
+	},
+	"the timer sleeps while a waiter that is due cannot be proposed": func(c *raftCluster) {
+		leader := c.holdHotKey(new(replySink), 0)
+		c.disks[1].stalledUntil, c.disks[2].stalledUntil = c.now+100*time.Millisecond, c.now+100*time.Millisecond
+		for range 5 { // the first batches fill the pipeline
+			c.queueSilently(leader, new(replySink))
+			c.run(5 * oneCommit)
+			leader.runRequest(func() { c.expect(leader.node.RunDue() > 0, "the node's timer does not sleep") })
+		}
 	},
 	"whatever a client waits for takes one commit after a new waiter": func(c *raftCluster) {
 		holder, told := sinkFunc(func(*locks.Reply) {}), 0
