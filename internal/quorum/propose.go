@@ -21,6 +21,7 @@ const (
 const (
 	lingerCommits = 3                    // commit times
 	lingerMargin  = 2 * time.Millisecond // for the scheduling of clients
+	maxLinger     = 100 * time.Millisecond
 )
 
 // maxUnappliedBytes limits how far proposals run ahead of this node's disk. The library's own
@@ -48,7 +49,9 @@ func (p *pipeline) window() int {
 	return min(max(int(p.shortestCommit/batchSpacing), 1), maxBatchesInFlight)
 }
 
-func (p *pipeline) linger() time.Duration { return lingerCommits*p.shortestCommit + lingerMargin }
+func (p *pipeline) linger() time.Duration {
+	return min(lingerCommits*p.shortestCommit+lingerMargin, maxLinger)
+}
 
 // recordCommitTime starts a new measurement when the number of healthy voters has changed, because
 // the fastest majority may then be at another distance.

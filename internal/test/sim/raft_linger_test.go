@@ -129,6 +129,16 @@ var raftLingerScenarios = map[string]func(*raftCluster){
 		}
 		c.expect(c.lastIndexOfFollower() == before+2, "later waiters have delayed the second one")
 	},
+	"slow commits do not keep a waiter out of the log for long": func(c *raftCluster) {
+		c.setLatencies(200*time.Millisecond, time.Millisecond)
+		leader := c.awaitHealthy()
+		c.expectReply(leader, acquireCommand("hot", time.Minute, 0), locks.Granted)
+		c.run(time.Second)
+		before := c.lastIndexOfFollower()
+		c.queueSilently(leader, new(replySink))
+		c.run(100*time.Millisecond + timerInterval + 110*time.Millisecond) // the delay, the next timer and the way there
+		c.expect(c.lastIndexOfFollower() == before+1, "the waiter is not in a follower's log")
+	},
 	"a switchover or a shutdown keeps a waiter that has just arrived": func(c *raftCluster) {
 		leader := c.holdHotKey(new(replySink), 0)
 		c.queueSilently(leader, new(replySink))
