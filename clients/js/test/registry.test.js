@@ -29,6 +29,26 @@ test("the values of a registry are a snapshot", () => {
   assert.deepEqual(values, ["deleted"]);
 });
 
+test("a large registry copies at most one entry per deletion", () => {
+  const entries = 10_000;
+  const registry = new Registry();
+  for (let key = 0; key < entries; key++) registry.set(key, key);
+  const RealMap = Map;
+  let copied = 0;
+  globalThis.Map = class extends RealMap {
+    constructor(source) {
+      super(source);
+      copied += this.size;
+    }
+  };
+  try {
+    for (let key = 0; key < entries; key++) registry.delete(key);
+  } finally {
+    globalThis.Map = RealMap;
+  }
+  assert.ok(copied > 0 && copied <= entries, `${entries} deletions copied ${copied} entries`);
+});
+
 test("the deleted entries of an old registry do not reach the old generation", () => {
   const program = `
     import { getHeapSpaceStatistics } from "node:v8";
