@@ -94,6 +94,17 @@ func TestLostReasons(t *testing.T) {
 	}
 }
 
+func TestAReusedFrameKeepsNoSlotNumbers(t *testing.T) {
+	m := NewErrorMessages(time.Hour, 1)
+	var frame wire.Reply
+	for _, more := range []locks.MoreSlots{"\x00\x01", ""} {
+		m.FillFrame(&locks.Reply{Op: locks.OpAcquire, Code: locks.Granted, Slot: 1, MoreSlots: more}, &frame)
+		if string(frame.MoreSlots) != string(more) {
+			t.Errorf("MoreSlots = %q, want %q", frame.MoreSlots, more)
+		}
+	}
+}
+
 func TestMillisRoundsDown(t *testing.T) {
 	for d, want := range map[time.Duration]uint32{
 		-time.Second: 0, 0: 0, time.Millisecond - 1: 0, 1999 * time.Microsecond: 1, 24 * time.Hour: 86_400_000,
