@@ -164,7 +164,7 @@ bench-java: setup build ## the Java client beside Redisson on Redis and Curator 
 	bench/java/run.sh
 
 .PHONY: bench-cost
-bench-cost: setup ## count instructions per lock, beside the last release
+bench-cost: ## instructions per lock, beside a release; needs valgrind
 	bench/instructions.sh $(COSTFLAGS)
 
 .PHONY: figures
