@@ -64,7 +64,7 @@ final class Block {
         }
         INNERMOST.set(this);
         WorkerPool.Job job = hold.core.workers.blocking.prepare(this::interrupt); // which blocks if it has to close a channel
-        hold.notice.onLoss(() -> {
+        hold.ending.onLoss(() -> {
             if (!job.submit()) {
                 interrupt();
             }

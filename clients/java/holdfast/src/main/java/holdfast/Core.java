@@ -130,7 +130,7 @@ final class Core implements Loop.Driver {
         loop.execute(() -> {
             serveUntil = Math.min(serveUntil, deadline);
             failCalls(this::isRefused);
-            holds.list().forEach(Hold::dismissIfLeader);
+            dismiss(spec -> spec.leads);
             holds.whenNoneDelaysClose(() -> ready.complete(true));
         });
         Parking.uninterruptibly(CompletableFuture.anyOf(ready, terminated), closeWait);
@@ -138,6 +138,19 @@ final class Core implements Loop.Driver {
         loop.execute(() -> awaitCleanup(loop.running(), cleanedUp));
         Parking.uninterruptibly(CompletableFuture.anyOf(cleanedUp, terminated), Math.max(config.releaseRetry(), SECOND));
         closeWait = Math.max(deadline - loop.now(), 0);
+    }
+
+    /** For any thread. It spares the adapters' locks, whose work cannot be stopped: their renewal would end instead. */
+    void stopWorkAfter(long delay) {
+        loop.execute(() -> loop.after(delay, () -> dismiss(spec -> spec.scoped || !spec.delaysClose)));
+    }
+
+    private void dismiss(Predicate<Spec> selected) {
+        for (Hold hold : holds.list()) {
+            if (selected.test(hold.ticket.spec) && hold.isHeld()) {
+                hold.ending.dismiss();
+            }
+        }
     }
 
     /** It looks at all calls each time, because a withdrawal can lead to a release. */

@@ -41,7 +41,7 @@ public final class Grant implements AutoCloseable {
 
     /** Returns whether the lock is held, by the client's own clock. It is correct right after a pause, and false is final. */
     public boolean isHeld() {
-        return hold.isHeld() && !hold.notice.isOver();
+        return hold.isHeld() && !hold.reportsLoss();
     }
 
     /** Returns how much of the lease the client can count on, or zero if the lock is not held. */
@@ -53,8 +53,8 @@ public final class Grant implements AutoCloseable {
     public void onLost(Consumer<LockLostException> callback) {
         Checks.notNull("callback", callback);
         WorkerPool.Job job = hold.core.workers.callbacks.prepare(
-                () -> hold.core.events.call(callback, hold.lossFor(Objects.requireNonNull(hold.notice.loss()))));
-        hold.notice.onLoss(job::submit);
+                () -> hold.core.events.call(callback, hold.lossFor(Objects.requireNonNull(hold.ending.reported()))));
+        hold.ending.onLoss(job::submit);
     }
 
     /**

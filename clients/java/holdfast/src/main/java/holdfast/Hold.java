@@ -30,9 +30,6 @@ final class Hold {
     final Releases releases;
     final Ending ending = new Ending();
 
-    /** What the program is told of a loss. It is the {@link #ending}, except for a leader: see {@link #dismissIfLeader}. */
-    final Ending notice;
-
     /** Whether the program has the grant. */
     volatile boolean received;
 
@@ -64,10 +61,6 @@ final class Hold {
         granted = core.loop.now();
         extendWhile = ticket.spec.extendWhile;
         autoExtends = extendWhile != null;
-        notice = ticket.spec.leads ? new Ending() : ending;
-        if (ticket.spec.leads) {
-            ending.onLoss(() -> notice.lose(Objects.requireNonNull(ending.loss())));
-        }
         grant = new Grant(this);
         releases = new Releases(this, origin);
     }
@@ -99,9 +92,10 @@ final class Hold {
         return current != null && now >= current.validUntil() && ending.lose(LossReason.DISCONNECTED);
     }
 
-    /** For any thread. Returns a new exception if the lock has been lost. */
+    /** For any thread. Returns a new exception if the lock has been lost, or the hold dismissed. */
     @Nullable LockLostException loss() {
-        LossReason reason = isHeld() ? null : ending.loss();
+        isHeld();
+        LossReason reason = ending.reported();
         return reason == null ? null : lossFor(reason);
     }
 
@@ -139,16 +133,9 @@ final class Hold {
         }
     }
 
-    /** Stops a leader's work as a close would, but keeps the key held and extended until the work has returned. */
-    void dismissIfLeader() {
-        if (ticket.spec.leads && isHeld()) {
-            notice.lose(LossReason.CLOSED);
-        }
-    }
-
     /** For any thread. Whether the program is told of a loss, which interrupts its work. */
     boolean reportsLoss() {
-        return ending.loss() != null || notice.loss() != null;
+        return ending.reported() != null;
     }
 
     /** For any thread. Whether it was lost, even if only its release has shown that. */

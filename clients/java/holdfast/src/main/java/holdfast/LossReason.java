@@ -14,7 +14,10 @@ public enum LossReason {
     DISCONNECTED("its connection was lost", true),
     /** {@link LockOptions#maxHold} has passed. */
     MAX_HOLD("its maximum hold has passed", true),
-    /** The client was closed, and the key stays held on the server until it expires. {@link Holdfast#prepareClose} also reports it to a leader. */
+    /**
+     * The client was closed, and the key stays held on the server until it expires. {@link Holdfast#prepareClose} and
+     * {@link Holdfast#stopWorkAfter} also report it, but the key is then held until its release.
+     */
     CLOSED("the client was closed", false);
 
     final String description;

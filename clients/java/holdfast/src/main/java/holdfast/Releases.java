@@ -55,9 +55,18 @@ final class Releases {
 
     private CompletableFuture<Boolean> submit(long delay, long keepUntil) {
         LockLostException loss = hold.loss();
-        if (loss != null) {
+        if (loss == null) {
+            return send(delay, keepUntil);
+        }
+        if (hold.ending.loss() != null) {
             return CompletableFuture.failedFuture(loss);
         }
+        return send(delay, keepUntil).handle((released, error) -> {
+            throw loss; // the hold was dismissed, so the work may have stopped halfway
+        });
+    }
+
+    private CompletableFuture<Boolean> send(long delay, long keepUntil) {
         HoldRelease release = new HoldRelease(hold, delay, keepUntil);
         boolean accepted = core.loop.execute(() -> start(release));
         return accepted ? release.result : CompletableFuture.failedFuture(core.closed(release.name()).ofRelease(hold));

@@ -27,6 +27,7 @@ final class Spec {
     boolean bound;
     boolean patient;
     boolean delaysClose;
+    boolean scoped; // the client runs the work, as in withLock
     boolean leads;
     byte[] value = {};
     byte[] owner = {}; // empty for the client's
@@ -47,6 +48,7 @@ final class Spec {
         copy.bound = bound;
         copy.patient = patient;
         copy.delaysClose = delaysClose;
+        copy.scoped = scoped;
         copy.leads = leads;
         copy.value = value;
         copy.owner = owner;

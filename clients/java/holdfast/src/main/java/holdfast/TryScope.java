@@ -74,7 +74,7 @@ final class TryScope {
             if (!hold.wasLost() || thrown instanceof Error) {
                 throw thrown;
             }
-            if (thrown instanceof InterruptedException && hold.ending.loss() == null) {
+            if (thrown instanceof InterruptedException && !hold.reportsLoss()) {
                 Thread.currentThread().interrupt(); // only the release found the loss, so the interrupt came from elsewhere
             }
             LockLostException loss = lossOf(hold);

@@ -149,6 +149,48 @@ class CloseTest extends ServerTestBase {
         assertTrue(isFree());
     }
 
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void stoppedWorkKeepsItsKeyAndIsNotReportedAsDone(boolean delaysClose) throws Exception {
+        LockOptions options = DEFAULTS.lease(ofSeconds(3));
+        LockLostException loss = assertThrows(LockLostException.class, () -> client.withLock(key, delaysClose ? options.delayClose() : options, grant -> {
+            client.stopWorkAfter(ofSeconds(0));
+            assertThrows(InterruptedException.class, () -> Thread.sleep(20_000));
+            awaitExtension(grant);
+            assertFalse(isFree());
+        }));
+        assertEquals(LossReason.CLOSED, loss.reason());
+        assertTrue(isFree());
+    }
+
+    @Test
+    void stoppedTryIsLost() throws Exception {
+        var result = client.tryCallWithLock(key, DEFAULTS.delayClose(), grant -> {
+            client.stopWorkAfter(ofSeconds(0));
+            Thread.sleep(20_000);
+            return true;
+        });
+        assertEquals(LossReason.CLOSED, ((LockLostException) result.error().orElseThrow()).reason());
+        assertFalse(Thread.interrupted());
+        assertTrue(isFree());
+    }
+
+    @Test
+    void stopWorkAfterWaitsForItsDelayAndSparesAnAdaptersLock() throws Exception {
+        Grant plain = client.acquire(key);
+        Grant spared = client.acquire(key + "-adapter", DEFAULTS.delayClose());
+        client.stopWorkAfter(ofSeconds(600));
+        plain.extend(ofSeconds(600));
+        plain.extend(ofSeconds(600));
+        assertTrue(plain.isHeld());
+        client.stopWorkAfter(ofMillis(10));
+        await("the report of a loss", () -> !plain.isHeld());
+        assertFalse(isFree());
+        assertEquals(LossReason.CLOSED, assertThrows(LockLostException.class, plain::close).reason());
+        assertTrue(isFree());
+        spared.close();
+    }
+
     /** These are the steps of {@code lead}, with the call between the grant's arrival and its delivery. */
     @Test
     void leaderThatWinsJustBeforePrepareCloseIsStoppedAndKeepsItsKey() throws Exception {
@@ -158,11 +200,12 @@ class CloseTest extends ServerTestBase {
         Grant grant = new Acquire(core, key, spec).submit().result.get(20, SECONDS);
         client.prepareClose();
         assertFalse(grant.isHeld());
-        boolean freeDuringTheWork = Scopes.run(grant, held -> {
+        CompletableFuture<Boolean> freeDuringTheWork = new CompletableFuture<>();
+        assertThrows(LockLostException.class, () -> Scopes.run(grant, held -> {
             assertThrows(InterruptedException.class, () -> Thread.sleep(20_000));
-            return isFree();
-        });
-        assertFalse(freeDuringTheWork);
+            return freeDuringTheWork.complete(isFree());
+        }));
+        assertFalse(freeDuringTheWork.get(0, SECONDS));
         assertTrue(isFree());
     }
 

@@ -1,6 +1,7 @@
 package holdfast.spring.boot;
 
 import holdfast.Holdfast;
+import java.time.Duration;
 import java.util.List;
 import java.util.Queue;
 import java.util.Set;
@@ -17,13 +18,15 @@ import org.springframework.beans.factory.support.DefaultSingletonBeanRegistry;
 import org.springframework.beans.factory.support.MergedBeanDefinitionPostProcessor;
 import org.springframework.beans.factory.support.RootBeanDefinition;
 import org.springframework.boot.context.event.ApplicationStartedEvent;
+import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.context.ApplicationListener;
 import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.core.env.Environment;
 
 /**
  * Closes the clients after the other beans, so that the work that Spring waits for keeps its locks. At a client's own place in Spring's
  * order, {@link Holdfast#prepareClose} ends the calls that would keep Spring waiting, and waits for the jobs that delay it, which may use
- * older beans. No other bean changes its place.
+ * older beans. Work that would never end is stopped after {@link #workLimit}. No other bean changes its place.
  *
  * <p>Dependencies between the beans would create the client early, or form a cycle with one that needs an executor.
  */
@@ -87,10 +90,21 @@ final class LateClose implements MergedBeanDefinitionPostProcessor, DestructionA
             boolean applicationEnds = context.isClosed() || !started; // a failed start does not close the context
             if (applicationEnds) {
                 postponed.add(client);
+                client.stopWorkAfter(workLimit(context.getEnvironment()));
             } else {
                 client.close();
             }
         }
+    }
+
+    /** A minute, and the periods for which Boot's executor and scheduler wait one after the other. Other executors do not show theirs. */
+    static Duration workLimit(Environment environment) {
+        Duration limit = Duration.ofMinutes(1);
+        for (String kind : List.of("execution", "scheduling")) {
+            String period = "spring.task." + kind + ".shutdown.await-termination-period";
+            limit = limit.plus(Binder.get(environment).bind(period, Duration.class).orElse(Duration.ZERO));
+        }
+        return limit;
     }
 
     private void closePostponed() {

@@ -13,6 +13,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import holdfast.ClosedException;
 import holdfast.Grant;
 import holdfast.Holdfast;
+import holdfast.LockLostException;
 import holdfast.LockOptions;
 import java.lang.reflect.Field;
 import java.lang.reflect.Proxy;
@@ -35,6 +36,7 @@ import org.springframework.beans.factory.InitializingBean;
 import org.springframework.beans.factory.support.BeanDefinitionRegistry;
 import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
 import org.springframework.boot.autoconfigure.task.TaskExecutionAutoConfiguration;
+import org.springframework.boot.test.util.TestPropertyValues;
 import org.springframework.context.ApplicationContext;
 import org.springframework.context.ApplicationListener;
 import org.springframework.context.annotation.Bean;
@@ -44,6 +46,7 @@ import org.springframework.context.annotation.Primary;
 import org.springframework.context.annotation.Scope;
 import org.springframework.context.event.ContextRefreshedEvent;
 import org.springframework.context.support.DefaultLifecycleProcessor;
+import org.springframework.mock.env.MockEnvironment;
 import org.springframework.scheduling.TaskScheduler;
 import org.springframework.scheduling.concurrent.ThreadPoolExecutorFactoryBean;
 import org.springframework.scheduling.concurrent.ThreadPoolTaskExecutor;
@@ -453,6 +456,36 @@ class ShutdownTest extends ApplicationTestBase {
             assertTimeoutPreemptively(Duration.ofSeconds(20), application::close);
             assertClosed(task);
         }
+    }
+
+    @Test
+    void shutdownStopsEndlessWorkAndKeepsItsKeyUntilItReturns() throws Exception {
+        String key = "endless-" + System.nanoTime();
+        CompletableFuture<Boolean> working = new CompletableFuture<>();
+        CompletableFuture<Boolean> heldToItsEnd = new CompletableFuture<>();
+        String shorterLimit = "spring.task.scheduling.shutdown.await-termination-period=-59800ms";
+        try (var application = start(EndlessWait.class, shorterLimit); Holdfast observer = server.builder().build()) {
+            Holdfast client = application.getBean(Holdfast.class);
+            Future<?> task = application.getBean(ExecutorService.class).submit(() -> client.callWithLock(key, grant -> {
+                working.complete(true);
+                assertThrows(InterruptedException.class, new CountDownLatch(1)::await);
+                return heldToItsEnd.complete(observer.tryAcquire(key).isEmpty());
+            }));
+            working.get(20, SECONDS);
+            assertTimeoutPreemptively(Duration.ofSeconds(20), application::close);
+            assertInstanceOf(LockLostException.class, assertThrows(ExecutionException.class, () -> task.get(0, SECONDS)).getCause());
+            assertTrue(heldToItsEnd.get(0, SECONDS));
+            observer.acquire(key, LockOptions.defaults().maxWait(Duration.ofSeconds(5))).close();
+        }
+    }
+
+    @Test
+    void workMayLastAMinuteLongerThanBootWaits() {
+        MockEnvironment environment = new MockEnvironment();
+        assertEquals(Duration.ofMinutes(1), LateClose.workLimit(environment));
+        TestPropertyValues.of("spring.task.execution.shutdown.await-termination-period=10m",
+                "spring.task.scheduling.shutdown.awaitTerminationPeriod=PT2M").applyTo(environment);
+        assertEquals(Duration.ofMinutes(13), LateClose.workLimit(environment));
     }
 
     @Test
