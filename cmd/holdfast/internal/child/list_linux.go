@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"slices"
 
 	"github.com/prometheus/procfs"
-	"golang.org/x/sys/unix"
 )
 
 // listProcesses returns the processes that have not exited.
@@ -35,14 +33,8 @@ func lookUpProcess(pid int) ([]listedProcess, error) {
 	return describeRunning(p), nil
 }
 
-// listGroup is listProcesses for one process group.
-func listGroup(group int) ([]listedProcess, error) {
-	all, err := procfs.AllProcs()
-	return describeRunning(slices.DeleteFunc(all, func(p procfs.Proc) bool {
-		own, _ := unix.Getpgid(p.PID)
-		return own != group
-	})...), err
-}
+// listChildren returns the PIDs of a process's children.
+func listChildren(pid int) ([]int, error) { return processesWithParent(pid), nil }
 
 func describeRunning(all ...procfs.Proc) (list []listedProcess) {
 	for _, p := range all {

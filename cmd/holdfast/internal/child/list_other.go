@@ -8,6 +8,6 @@ func listProcesses() ([]listedProcess, error) { return nil, errors.ErrUnsupporte
 
 func lookUpProcess(int) ([]listedProcess, error) { return nil, errors.ErrUnsupported }
 
-func listGroup(int) ([]listedProcess, error) { return nil, errors.ErrUnsupported }
+func listChildren(int) ([]int, error) { return nil, errors.ErrUnsupported }
 
 func hasEnvEntry(int, string) bool { return false }

@@ -71,7 +71,8 @@ func startPolled(c *Command, d Deadline) (tree, error) {
 // Tests replace these.
 var (
 	listJobProcesses = listProcesses
-	listJobGroup     = listGroup
+	lookUpJobProcess = lookUpProcess
+	listJobChildren  = listChildren
 )
 
 func (p *polledTree) reap() {

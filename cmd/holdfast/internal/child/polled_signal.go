@@ -53,16 +53,24 @@ func (p *polledTree) enqueue(r signalRequest) {
 	}
 }
 
-// serveSignalRequests sends the queued signals, in order, until the job is gone.
+// serveSignalRequests sends the queued signals, in order, until the job is gone. After a signal in
+// a stall it follows the job in place of poll, because the job's cleanup may start processes.
 func (p *polledTree) serveSignalRequests() {
-	for {
+	for pause := minPollPause; ; pause = min(2*pause, maxPollPause) {
+		var walkDue <-chan time.Time
+		if p.scanner.isStalled() {
+			walkDue = time.After(pause)
+		}
 		select {
+		case <-walkDue:
+			p.scanner.orWalk(nil)
 		case r := <-p.requests:
+			pause = minPollPause
 			p.queued.Delete(r)
 			if r.all {
 				p.signalAll(r.sig, false)
 			} else {
-				p.scanner.orGroups(p.scanner.scanBriefly((*members).update)) // the signal may orphan its children
+				p.scanner.orWalk(p.scanner.scanBriefly((*members).update)) // the signal may orphan its children
 				p.signalCommand(r.sig)
 			}
 		case <-p.gone:
@@ -73,7 +81,7 @@ func (p *polledTree) serveSignalRequests() {
 
 func (p *polledTree) signalAll(sig syscall.Signal, delegated bool) {
 	p.ending.Store(true)
-	found := p.scanner.orGroups(p.scanner.scanBriefly((*members).search))
+	found := p.scanner.orWalk(p.scanner.scanBriefly((*members).search))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.delegated = p.delegated || delegated
@@ -85,7 +93,7 @@ func (p *polledTree) signalAll(sig syscall.Signal, delegated bool) {
 // killStopped lists the job once more, and kills it. Killing first would orphan the children that are
 // not known yet, and the listing could then miss them.
 func (p *polledTree) killStopped() {
-	found := p.scanner.orGroups(p.scanner.scanWithin(p.killMargin/2, (*members).update)) // the slower search is left to poll
+	found := p.scanner.orWalk(p.scanner.scanWithin(p.killMargin/2, (*members).update)) // the slower search is left to poll
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.beginSignalLocked(found, unix.SIGKILL)

@@ -4,10 +4,9 @@ package child
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // snapshot is a job's processes according to one listing. It is immutable.
@@ -20,17 +19,16 @@ type snapshot struct {
 
 // scanner updates a job's members, one scan at a time. A scan can stall: on macOS the listing waits
 // for every process of the machine that is in the middle of an exec, for example from a network
-// volume. So a caller can stop waiting, and use the last snapshot with what the
-// job's own process groups add to it.
+// volume. So a caller can stop waiting, and walk the job's own processes instead.
 type scanner struct {
 	turn      chan struct{} // capacity 1: filled during a scan, and guards the next two fields
 	members   *members
 	guardians map[processID]bool // for each member with a child, whether it is a guardian
 
-	mu         sync.Mutex // guards the fields below
-	last       *snapshot
-	extendedAt time.Time // when orGroups last added to it
-	stalled    bool      // a caller has stopped waiting, and no scan has ended since
+	mu       sync.Mutex // guards the fields below
+	last     *snapshot
+	walkedAt time.Time // when orWalk last replaced it
+	stalled  bool      // a caller has stopped waiting, and no scan has ended since
 }
 
 func newScanner(m *members) *scanner {
@@ -65,13 +63,16 @@ func (s *scanner) scanWithin(timeout time.Duration, refresh func(*members)) *sna
 
 // scanBriefly is scanWithin, but only the first call of a stall waits.
 func (s *scanner) scanBriefly(refresh func(*members)) *snapshot {
-	s.mu.Lock()
-	stalled := s.stalled
-	s.mu.Unlock()
-	if stalled {
+	if s.isStalled() {
 		return nil
 	}
 	return s.scanWithin(scanTimeout, refresh)
+}
+
+func (s *scanner) isStalled() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.stalled
 }
 
 // scanTimeout is how long scanBriefly waits.
@@ -103,7 +104,7 @@ func (s *scanner) publish() *snapshot {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if found.listedAt.Before(s.extendedAt) { // a listing that has stalled may lack the processes that started meanwhile
+	if found.listedAt.Before(s.walkedAt) { // a listing that has stalled may lack the processes that started meanwhile
 		s.last = s.last.with(found.byPID, found.isGuardian)
 	} else {
 		s.last = found
@@ -118,44 +119,58 @@ func (s *scanner) lastSnapshot() *snapshot {
 	return s.last
 }
 
-// orGroups returns the result of a scan or, if that has stalled, the last snapshot with the
-// descendants that its processes have in their own process groups. That listing stalls only for a
-// process of those groups. It has no timeout: a signal would orphan that very process, which is new.
-func (s *scanner) orGroups(scanned *snapshot) *snapshot {
+// orWalk returns the result of a scan or, if that has stalled, the processes of the last snapshot and
+// their descendants. That walk stalls only for one of them. It has no timeout: a signal would orphan
+// that very process, which may be new.
+func (s *scanner) orWalk(scanned *snapshot) *snapshot {
 	if scanned != nil {
 		return scanned
 	}
 	last, began := s.lastSnapshot(), time.Now()
-	found := last.extendedBy(listGroupsOf(last.byPID))
-	if time.Since(began) > maxSnapshotAge { // it lacks the processes that started while it stalled
-		found = found.extendedBy(listGroupsOf(found.byPID))
+	found, err := last.walk()
+	if err == nil && time.Since(began) > maxSnapshotAge { // it lacks the processes that started while it stalled
+		found, err = found.walk()
+	}
+	if err != nil {
+		return s.scan((*members).search)
 	}
 	s.members.adopt(found.startTimes())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.last == last {
-		s.last, s.extendedAt = found, time.Now()
+		s.last, s.walkedAt = found, time.Now()
 	}
 	return found
 }
 
-func listGroupsOf(processes map[int]listedProcess) (all []listedProcess) {
-	listed := map[int]bool{}
-	for pid := range processes {
-		if group, err := unix.Getpgid(pid); err == nil && !listed[group] {
-			listed[group] = true
-			found, _ := listJobGroup(group) // the known processes are signalled in any case
-			all = append(all, found...)
-		}
-	}
-	return all
-}
-
-// extendedBy returns a copy with the descendants that a partial listing shows.
-func (s *snapshot) extendedBy(partial []listedProcess) *snapshot {
+// walk returns the processes of s that still run, and their descendants. The result is as old as s.
+func (s *snapshot) walk() (*snapshot, error) {
+	partial, err := listSubtrees(slices.Collect(maps.Keys(s.byPID)))
 	m := &members{byPID: s.byPID, list: func() ([]listedProcess, error) { return partial, nil }}
 	m.update()
-	return s.with(m.byPID, s.isGuardian)
+	return (&snapshot{listedAt: s.listedAt}).with(m.byPID, s.isGuardian), err
+}
+
+// listSubtrees lists these processes and their descendants, and waits for no other process.
+func listSubtrees(queue []int) (all []listedProcess, err error) {
+	for seen := map[int]bool{}; len(queue) > 0; queue = queue[1:] {
+		pid := queue[0]
+		if seen[pid] {
+			continue
+		}
+		seen[pid] = true
+		found, err := lookUpJobProcess(pid)
+		if err != nil {
+			return nil, err
+		}
+		children, err := listJobChildren(pid)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, found...)
+		queue = append(queue, children...)
+	}
+	return all, nil
 }
 
 // with returns a copy that has further processes, and is as old as s.

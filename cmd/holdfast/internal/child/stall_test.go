@@ -171,7 +171,10 @@ func TestStalledKillTakesHalfOfTheMargin(t *testing.T) {
 	})
 }
 
-// The late worker has no marker, and starts while no listing returns. The signal orphans it.
+// lateWorkerScript starts a worker on SIGUSR1 that has no marker, leaves the process group and ignores SIGTERM.
+const lateWorkerScript = `trap '(trap "" TERM; exec setsid env -i /bin/sh -c "echo \$\$ >&9; exec sleep 100") &' USR1; sleep 100 & echo $! >&9; while :; do wait; done`
+
+// The late worker starts while no listing returns. The signal orphans it.
 func TestWorkerThatStartsDuringAStallIsNotMissed(t *testing.T) {
 	for name, end := range map[string]func(*runningScript){
 		"forwarded": func(s *runningScript) { s.Signal(unix.SIGTERM) },
@@ -179,7 +182,7 @@ func TestWorkerThatStartsDuringAStallIsNotMissed(t *testing.T) {
 		"SIGKILL":   func(s *runningScript) { s.SignalAll(unix.SIGKILL) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, p, worker, l := startStalled(t, `trap '(trap "" TERM; exec env -i /bin/sh -c "echo \$\$ >&9; exec sleep 100") &' USR1; sleep 100 & echo $! >&9; while :; do wait; done`)
+			s, p, worker, l := startStalled(t, lateWorkerScript)
 			unix.Kill(p.pid, unix.SIGUSR1)
 			late := s.readPID()
 			defer unix.Kill(late, unix.SIGKILL)
@@ -199,6 +202,23 @@ func TestWorkerThatStartsDuringAStallIsNotMissed(t *testing.T) {
 	}
 }
 
+// The command's cleanup starts a worker without a marker, and exits before any listing returns.
+func TestWorkerThatStartsAfterASignalInAStallIsNotMissed(t *testing.T) {
+	s, p, _, l := startStalled(t, `trap 'env -i sleep 100 & echo $! >&9' TERM; sleep 100 & echo $! >&9; while :; do wait; done`)
+	s.Signal(unix.SIGTERM)
+	late := s.readPID()
+	defer unix.Kill(late, unix.SIGKILL)
+	harness.Poll(t, "the late worker to be known", func() bool { return p.remaining()[late] != 0 })
+	unix.Kill(p.pid, unix.SIGKILL)
+	s.awaitStatus()
+	l.resume()
+	p.check()
+	p.check()
+	if !slices.Contains(s.Children(), late) {
+		t.Errorf("the job is %v, without %d", s.Children(), late)
+	}
+}
+
 // The guardian's loop that forwards signals also takes the extensions.
 func TestForwardedSignalDoesNotWaitForTheListing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -211,13 +231,13 @@ func TestForwardedSignalDoesNotWaitForTheListing(t *testing.T) {
 	})
 }
 
-// Once a signal has orphaned the late worker, no listing of its group shows that it is the job's.
+// Once a signal has orphaned the late worker, no walk shows that it is the job's.
 func TestKillReachesAWorkerOrphanedInTheSameStall(t *testing.T) {
 	s, p, _, _ := startStalled(t, `trap 'env -i sleep 100 & echo $! >&9' USR1; sleep 100 & echo $! >&9; while :; do wait; done`)
 	unix.Kill(p.pid, unix.SIGUSR1)
 	late := s.readPID()
 	defer unix.Kill(late, unix.SIGKILL)
-	p.scanner.orGroups(nil) // as before a forwarded signal
+	p.scanner.orWalk(nil) // as before a forwarded signal
 	unix.Kill(p.pid, unix.SIGTERM)
 	s.awaitStatus()
 	s.SignalAll(unix.SIGKILL)
@@ -244,15 +264,15 @@ func TestForwardedSignalCanBeRepeated(t *testing.T) {
 	}
 }
 
-// macOS collects the PIDs before it stalls, so the listing that ends a stall is older than the groups'.
-func TestOldListingKeepsWhatTheGroupsHaveShown(t *testing.T) {
+// macOS collects the PIDs before it stalls, so the listing that ends a stall is older than the walk.
+func TestOldListingKeepsWhatAWalkHasShown(t *testing.T) {
 	self, _ := lookUpProcess(unix.Getpid())
 	m := &members{listedAt: time.Now().Add(-time.Minute), hasEnvEntry: hasEnvEntry}
 	m.addRoots(self)
 	s := newScanner(m)
 	_, job := startTracked(t, polling, "exec sleep 100")
-	s.orGroups(nil)
-	elsewhere := listedProcess{processID{math.MaxInt32, 1}, unix.Getpid()} // in another group
+	s.orWalk(nil)
+	elsewhere := listedProcess{processID{math.MaxInt32, 1}, unix.Getpid()} // which the walk has not seen
 	s.scan(func(m *members) { m.addRoots(append(self, elsewhere)) })
 	for _, pid := range []int{job.commandPID(), elsewhere.pid} {
 		if !slices.Contains(s.lastSnapshot().children[unix.Getpid()], pid) {
@@ -268,26 +288,25 @@ func TestOldListingKeepsWhatTheGroupsHaveShown(t *testing.T) {
 	}
 }
 
-// A process that hangs in its exec stalls the listing of its group too. It is new, so a signal to its parent would lose it.
-func TestNoSignalOrphansAWorkerWhileItsGroupStalls(t *testing.T) {
+// A process that hangs in its exec stalls its lookup too. It is new, so a signal to its parent would lose it.
+func TestNoSignalOrphansAWorkerWhileTheWalkStalls(t *testing.T) {
 	for name, end := range map[string]func(*runningScript){
 		"forwarded": func(s *runningScript) { s.Signal(unix.SIGTERM) },
 		"SIGTERM":   func(s *runningScript) { s.SignalAll(unix.SIGTERM) },
 		"SIGKILL":   func(s *runningScript) { s.SignalAll(unix.SIGKILL) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			var groups stalledListing
-			listJobGroup = func(group int) ([]listedProcess, error) {
-				groups.wait()
-				return listGroup(group)
-			}
-			t.Cleanup(func() { listJobGroup = listGroup })
-			s, p, worker, _ := startStalled(t, `trap '(trap "" TERM; exec env -i /bin/sh -c "echo \$\$ >&9; exec sleep 100") &' USR1; sleep 100 & echo $! >&9; while :; do wait; done`)
+			var lookups stalledListing
+			replaceLookup(t, func(pid int) ([]listedProcess, error) {
+				lookups.wait()
+				return lookUpProcess(pid)
+			})
+			s, p, worker, _ := startStalled(t, lateWorkerScript)
 			unix.Kill(p.pid, unix.SIGUSR1)
 			late := s.readPID()
 			defer unix.Kill(late, unix.SIGKILL)
 			p.killMargin = 100 * time.Millisecond
-			groups.stallAt(t, func() { end(s) })
+			lookups.stallAt(t, func() { end(s) })
 			if !slices.Contains(s.Children(), worker) {
 				t.Errorf("the known processes are %v", s.Children())
 			}
@@ -299,7 +318,7 @@ func TestNoSignalOrphansAWorkerWhileItsGroupStalls(t *testing.T) {
 			if stopped := statOf(worker).State == "T"; stopped != (name == "SIGKILL") {
 				t.Errorf("the known worker is stopped: %t", stopped)
 			}
-			groups.resume()
+			lookups.resume()
 			s.awaitStatus()
 			if name == "SIGKILL" {
 				harness.Poll(t, "the workers' end", func() bool { return !isRunning(late) && !isRunning(worker) })
@@ -310,21 +329,45 @@ func TestNoSignalOrphansAWorkerWhileItsGroupStalls(t *testing.T) {
 	}
 }
 
-// macOS collects the PIDs before it stalls, so the listing that ends a stall lacks the newest worker.
-func TestGroupsAreListedAgainAfterTheirStall(t *testing.T) {
-	self, _ := lookUpProcess(unix.Getpid())
-	worker := listedProcess{processID{math.MaxInt32, 1}, unix.Getpid()}
-	t.Cleanup(func() { listJobGroup = listGroup })
+// A walk that stalls for one process lacks the new children of those that it has passed.
+func TestJobIsWalkedAgainAfterAStall(t *testing.T) {
+	const command, hanging, worker = math.MaxInt32 - 2, math.MaxInt32 - 1, math.MaxInt32
 	synctest.Test(t, func(t *testing.T) {
-		listJobGroup = func(int) ([]listedProcess, error) {
+		children := map[int][]int{command: {hanging}}
+		replaceChildren(t, func(pid int) ([]int, error) { return children[pid], nil })
+		replaceLookup(t, func(pid int) ([]listedProcess, error) {
+			if pid == command {
+				return []listedProcess{{processID{pid, 1}, 1}}, nil
+			}
 			time.Sleep(time.Minute)
-			listJobGroup = func(int) ([]listedProcess, error) { return append(self, worker), nil }
-			return self, nil
-		}
+			children[command] = []int{hanging, worker}
+			return []listedProcess{{processID{pid, 1}, command}}, nil
+		})
 		m := &members{}
-		m.addRoots(self)
-		if _, found := newScanner(m).orGroups(nil).byPID[worker.pid]; !found {
+		m.addRoots([]listedProcess{{processID{command, 1}, 1}})
+		if _, found := newScanner(m).orWalk(nil).byPID[worker]; !found {
 			t.Error("the worker is missed")
 		}
 	})
+}
+
+func TestFailedWalkWaitsForTheListing(t *testing.T) {
+	self, _ := lookUpProcess(unix.Getpid())
+	worker := listedProcess{processID{math.MaxInt32, 1}, unix.Getpid()}
+	replaceChildren(t, func(int) ([]int, error) { return nil, unix.EPERM })
+	m := &members{list: func() ([]listedProcess, error) { return append(self, worker), nil }, hasEnvEntry: hasEnvEntry}
+	m.addRoots(self)
+	if _, found := newScanner(m).orWalk(nil).byPID[worker.pid]; !found {
+		t.Error("the worker is missed")
+	}
+}
+
+func replaceLookup(t *testing.T, f func(int) ([]listedProcess, error)) {
+	lookUpJobProcess = f
+	t.Cleanup(func() { lookUpJobProcess = lookUpProcess })
+}
+
+func replaceChildren(t *testing.T, f func(int) ([]int, error)) {
+	listJobChildren = f
+	t.Cleanup(func() { listJobChildren = listChildren })
 }
