@@ -22,6 +22,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.logging.Logger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -191,6 +192,18 @@ class CloseTest extends ServerTestBase {
         spared.close();
     }
 
+    @Test
+    void lossOfAStoppedLockIsNotReportedAgain() throws Exception {
+        Grant grant = client.acquire(key);
+        AtomicInteger reports = new AtomicInteger();
+        grant.hold.ending.onLoss(reports::incrementAndGet);
+        client.stopWorkAfter(ofSeconds(0));
+        await("the report of a loss", () -> reports.get() > 0);
+        grant.hold.lose(LossReason.EXPIRED);
+        assertEquals(1, reports.get());
+        assertEquals(LossReason.CLOSED, assertThrows(LockLostException.class, grant::close).reason());
+    }
+
     /** These are the steps of {@code lead}, with the call between the grant's arrival and its delivery. */
     @Test
     void leaderThatWinsJustBeforePrepareCloseIsStoppedAndKeepsItsKey() throws Exception {
@@ -278,6 +291,21 @@ class CloseTest extends ServerTestBase {
             relay.down();
             assertTrue(isFree());
             release.get(20, SECONDS);
+        }
+    }
+
+    @Test
+    void prepareCloseWaitsForAWithdrawal() throws Exception {
+        try (Relay relay = new Relay(server); Holdfast closed = server.builder().addresses(relay.address()).build()) {
+            other.acquire(key);
+            Future<Grant> waiter = closed.acquireAsync(key);
+            awaitWaiters(1);
+            relay.down();
+            waiter.cancel(false);
+            long began = System.nanoTime();
+            closed.prepareClose();
+            assertTrue(System.nanoTime() - began > 500 * Time.MILLI, "the withdrawal has not had its second");
+            relay.up();
         }
     }
 
