@@ -153,8 +153,8 @@ class CloseTest extends ServerTestBase {
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
     void stoppedWorkKeepsItsKeyAndIsNotReportedAsDone(boolean delaysClose) throws Exception {
-        LockOptions options = DEFAULTS.lease(ofSeconds(3));
-        LockLostException loss = assertThrows(LockLostException.class, () -> client.withLock(key, delaysClose ? options.delayClose() : options, grant -> {
+        LockOptions options = (delaysClose ? DEFAULTS.delayClose() : DEFAULTS).lease(ofSeconds(3));
+        LockLostException loss = assertThrows(LockLostException.class, () -> client.withLock(key, options, grant -> {
             client.stopWorkAfter(ofSeconds(0));
             assertThrows(InterruptedException.class, () -> Thread.sleep(20_000));
             awaitExtension(grant);
