@@ -35,6 +35,7 @@ final class Core implements Loop.Driver {
     private final Map<Thread, ThreadState> threads = Collections.synchronizedMap(new WeakHashMap<>());
     private @Nullable SecureRandom random;
     private long serveUntil = FOREVER; // set by prepareClose: from when it refuses calls as a close does
+    private long stopWorkAt = FOREVER;
     private long drainUntil = FOREVER; // set by close: until when it waits for grants
     private long drainedAt = FOREVER; // from when it waits only for cleanup
     private long nextShortageWarning;
@@ -140,9 +141,16 @@ final class Core implements Loop.Driver {
         closeWait = Math.max(deadline - loop.now(), 0);
     }
 
-    /** For any thread. It spares the adapters' locks, whose work cannot be stopped: their renewal would end instead. */
+    /** For any thread. */
     void stopWorkAfter(long delay) {
-        loop.execute(() -> loop.after(delay, () -> dismiss(spec -> spec.scoped || !spec.delaysClose)));
+        loop.execute(() -> stopWorkAt = Math.min(stopWorkAt, loop.now() + delay));
+    }
+
+    /** It spares ShedLock's locks: their jobs would not stop, but their renewal would. After a shortage, {@link #poll} repeats it. */
+    private void stopWork() {
+        events.warn("the shutdown has reached its time limit, so the held locks are reported as lost");
+        dismiss(spec -> spec.extendWhile != null || !spec.delaysClose);
+        stopWorkAt = FOREVER;
     }
 
     private void dismiss(Predicate<Spec> selected) {
@@ -181,6 +189,9 @@ final class Core implements Loop.Driver {
         }
         if (loop.now() >= serveUntil) {
             failCalls(this::isRefused);
+        }
+        if (loop.now() >= stopWorkAt) {
+            stopWork();
         }
         workers.poll();
         long sleep = pool.poll();

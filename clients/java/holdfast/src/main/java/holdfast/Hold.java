@@ -179,7 +179,7 @@ final class Hold {
         if (extension == call || queued.contains(extension) || extension.result.isDone()) { // the loop has repeated this task
             return;
         }
-        if (!isHeld()) {
+        if (!grant.isHeld()) {
             extension.fail(endError());
         } else if (queued.size() >= MAX_QUEUED_EXTENSIONS) {
             extension.fail(new ServerException(extension.name() + ": too many extensions are pending", Reply.LIMIT));

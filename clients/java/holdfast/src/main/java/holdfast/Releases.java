@@ -61,9 +61,9 @@ final class Releases {
         if (hold.ending.loss() != null) {
             return CompletableFuture.failedFuture(loss);
         }
-        return send(delay, keepUntil).handle((released, error) -> {
-            throw loss; // the hold was dismissed, so the work may have stopped halfway
-        });
+        CompletableFuture<Boolean> dismissed = new CompletableFuture<>(); // it is released, but the work may have stopped halfway
+        Futures.handOver(core, send(delay, keepUntil), (released, error) -> dismissed.completeExceptionally(loss));
+        return dismissed;
     }
 
     private CompletableFuture<Boolean> send(long delay, long keepUntil) {

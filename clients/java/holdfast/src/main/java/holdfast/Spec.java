@@ -27,7 +27,6 @@ final class Spec {
     boolean bound;
     boolean patient;
     boolean delaysClose;
-    boolean scoped; // the client runs the work, as in withLock
     boolean leads;
     byte[] value = {};
     byte[] owner = {}; // empty for the client's
@@ -48,7 +47,6 @@ final class Spec {
         copy.bound = bound;
         copy.patient = patient;
         copy.delaysClose = delaysClose;
-        copy.scoped = scoped;
         copy.leads = leads;
         copy.value = value;
         copy.owner = owner;

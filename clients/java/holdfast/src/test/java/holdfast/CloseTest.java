@@ -204,6 +204,25 @@ class CloseTest extends ServerTestBase {
         assertEquals(LossReason.CLOSED, assertThrows(LockLostException.class, grant::close).reason());
     }
 
+    @Test
+    void stoppedAsyncWorkFailsWithTheLoss() {
+        assertFails(LockLostException.class, client.withLockAsync(key, grant -> {
+            CompletableFuture<Boolean> job = new CompletableFuture<>();
+            grant.onLost(loss -> job.cancel(false));
+            client.stopWorkAfter(ofSeconds(0));
+            return job;
+        }));
+    }
+
+    @Test
+    void stoppedLockRefusesAnExtension() throws Exception {
+        Grant grant = client.acquire(key);
+        client.stopWorkAfter(ofSeconds(0));
+        await("the report of a loss", () -> !grant.isHeld());
+        assertThrows(LockLostException.class, () -> grant.extend(ofSeconds(600)));
+        assertFalse(isFree());
+    }
+
     /** These are the steps of {@code lead}, with the call between the grant's arrival and its delivery. */
     @Test
     void leaderThatWinsJustBeforePrepareCloseIsStoppedAndKeepsItsKey() throws Exception {
