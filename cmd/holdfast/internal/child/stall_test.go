@@ -351,15 +351,84 @@ func TestJobIsWalkedAgainAfterAStall(t *testing.T) {
 	})
 }
 
+// The worker's parent exits while the first walk stalls, so the second cannot find the worker anew.
+func TestSecondWalkKeepsWhatTheFirstHasShown(t *testing.T) {
+	const command, worker, hanging = math.MaxInt32 - 2, math.MaxInt32 - 1, math.MaxInt32
+	synctest.Test(t, func(t *testing.T) {
+		children := map[int][]int{command: {worker, hanging}}
+		parents := map[int]int{command: 1, worker: command, hanging: command}
+		replaceChildren(t, func(pid int) ([]int, error) { return children[pid], nil })
+		replaceLookup(t, func(pid int) ([]listedProcess, error) {
+			if pid == hanging {
+				time.Sleep(time.Minute)
+				children, parents = nil, map[int]int{worker: 1, hanging: 1}
+			}
+			if parent, runs := parents[pid]; runs {
+				return []listedProcess{{processID{pid, 1}, parent}}, nil
+			}
+			return nil, nil
+		})
+		m := &members{}
+		m.addRoots([]listedProcess{{processID{command, 1}, 1}})
+		if _, found := newScanner(m).orWalk(nil).byPID[worker]; !found {
+			t.Error("the worker is missed")
+		}
+	})
+}
+
 func TestFailedWalkWaitsForTheListing(t *testing.T) {
-	self, _ := lookUpProcess(unix.Getpid())
-	worker := listedProcess{processID{math.MaxInt32, 1}, unix.Getpid()}
-	replaceChildren(t, func(int) ([]int, error) { return nil, unix.EPERM })
-	m := &members{list: func() ([]listedProcess, error) { return append(self, worker), nil }, hasEnvEntry: hasEnvEntry}
-	m.addRoots(self)
-	if _, found := newScanner(m).orWalk(nil).byPID[worker.pid]; !found {
-		t.Error("the worker is missed")
+	for name, fail := range map[string]func(*testing.T){
+		"children": func(t *testing.T) { replaceChildren(t, func(int) ([]int, error) { return nil, unix.EPERM }) },
+		"lookup":   func(t *testing.T) { replaceLookup(t, func(int) ([]listedProcess, error) { return nil, unix.ENOMEM }) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			self, _ := lookUpProcess(unix.Getpid())
+			worker := listedProcess{processID{math.MaxInt32, 1}, unix.Getpid()}
+			fail(t)
+			m := &members{list: func() ([]listedProcess, error) { return append(self, worker), nil }, hasEnvEntry: hasEnvEntry}
+			m.addRoots(self)
+			if _, found := newScanner(m).orWalk(nil).byPID[worker.pid]; !found {
+				t.Error("the worker is missed")
+			}
+		})
 	}
+}
+
+// Otherwise a nested job would get a signal both directly and from its own run.
+func TestWalkRemembersGuardians(t *testing.T) {
+	self, _ := lookUpProcess(unix.Getpid())
+	m := &members{}
+	m.addRoots(self)
+	s := newScanner(m)
+	s.guardians = map[processID]bool{self[0].processID: true}
+	s.publish()
+	if !s.orWalk(nil).isGuardian[unix.Getpid()] {
+		t.Error("the guardian counts as an ordinary process")
+	}
+}
+
+// A short cleanup would start its worker and exit between two slow walks.
+func TestWalksAreFrequentAfterASignal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var walks atomic.Int32
+		replaceLookup(t, func(pid int) ([]listedProcess, error) {
+			walks.Add(1)
+			return []listedProcess{{processID{pid, 1}, 1}}, nil
+		})
+		m := &members{}
+		m.addRoots([]listedProcess{{processID{math.MaxInt32, 1}, 1}})
+		p := &polledTree{pid: math.MaxInt32, scanner: newScanner(m), requests: make(chan signalRequest, 1), gone: make(chan struct{})}
+		p.scanner.stalled = true
+		go p.serveSignalRequests()
+		defer close(p.gone)
+		time.Sleep(4 * maxPollPause)
+		p.Signal(unix.SIGTERM)
+		synctest.Wait()
+		walks.Store(0)
+		if time.Sleep(maxPollPause / 2); walks.Load() < 2 {
+			t.Errorf("%d walks have followed the signal", walks.Load())
+		}
+	})
 }
 
 func replaceLookup(t *testing.T, f func(int) ([]listedProcess, error)) {
