@@ -64,6 +64,7 @@ func startPolled(c *Command, d Deadline) (tree, error) {
 	p.scanner = newScanner(known)
 	go p.reap()
 	go p.poll()
+	go p.scanner.follow(p.gone)
 	go p.serveSignalRequests()
 	return p, nil
 }
@@ -123,7 +124,7 @@ func (p *polledTree) check() {
 		} else {
 			m.search()
 		}
-		empty = !commandAlive && m.confirmEmpty()
+		empty = !commandAlive && !p.scanner.isAdmitting() && m.confirmEmpty()
 	})
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -53,19 +53,11 @@ func (p *polledTree) enqueue(r signalRequest) {
 	}
 }
 
-// serveSignalRequests sends the queued signals, in order, until the job is gone. After a signal in
-// a stall it follows the job in place of poll, because the job's cleanup may start processes.
+// serveSignalRequests sends the queued signals, in order, until the job is gone.
 func (p *polledTree) serveSignalRequests() {
-	for pause := minPollPause; ; pause = min(2*pause, maxPollPause) {
-		var walkDue <-chan time.Time
-		if p.scanner.isStalled() {
-			walkDue = time.After(pause)
-		}
+	for {
 		select {
-		case <-walkDue:
-			p.scanner.orWalk(nil)
 		case r := <-p.requests:
-			pause = minPollPause
 			p.queued.Delete(r)
 			if r.all {
 				p.signalAll(r.sig, false)

@@ -4,7 +4,6 @@ package child
 
 import (
 	"maps"
-	"slices"
 	"sync"
 	"time"
 )
@@ -21,18 +20,21 @@ type snapshot struct {
 // for every process of the machine that is in the middle of an exec, for example from a network
 // volume. So a caller can stop waiting, and walk the job's own processes instead.
 type scanner struct {
+	walked chan struct{} // capacity 1: tells follow of a walk
+
 	turn      chan struct{} // capacity 1: filled during a scan, and guards the next two fields
 	members   *members
 	guardians map[processID]bool // for each member with a child, whether it is a guardian
 
-	mu       sync.Mutex // guards the fields below
-	last     *snapshot
-	walkedAt time.Time // when orWalk last replaced it
-	stalled  bool      // a caller has stopped waiting, and no scan has ended since
+	mu        sync.Mutex // guards the fields below
+	last      *snapshot
+	walkedAt  time.Time    // when remember last changed it
+	admitting map[int]bool // the PIDs that admit is looking up
+	stalled   bool         // a caller has stopped waiting, and no scan has ended since
 }
 
 func newScanner(m *members) *scanner {
-	s := &scanner{turn: make(chan struct{}, 1), members: m}
+	s := &scanner{walked: make(chan struct{}, 1), turn: make(chan struct{}, 1), members: m, admitting: map[int]bool{}}
 	s.publish()
 	return s
 }
@@ -63,16 +65,13 @@ func (s *scanner) scanWithin(timeout time.Duration, refresh func(*members)) *sna
 
 // scanBriefly is scanWithin, but only the first call of a stall waits.
 func (s *scanner) scanBriefly(refresh func(*members)) *snapshot {
-	if s.isStalled() {
+	s.mu.Lock()
+	stalled := s.stalled
+	s.mu.Unlock()
+	if stalled {
 		return nil
 	}
 	return s.scanWithin(scanTimeout, refresh)
-}
-
-func (s *scanner) isStalled() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.stalled
 }
 
 // scanTimeout is how long scanBriefly waits.
@@ -117,60 +116,6 @@ func (s *scanner) lastSnapshot() *snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.last
-}
-
-// orWalk returns the result of a scan or, if that has stalled, the processes of the last snapshot and
-// their descendants. That walk stalls only for one of them. It has no timeout: a signal would orphan
-// that very process, which may be new.
-func (s *scanner) orWalk(scanned *snapshot) *snapshot {
-	if scanned != nil {
-		return scanned
-	}
-	last, began := s.lastSnapshot(), time.Now()
-	found, err := last.walk()
-	if err == nil && time.Since(began) > maxSnapshotAge { // it lacks the processes that started while it stalled
-		found, err = found.walk()
-	}
-	if err != nil {
-		return s.scan((*members).search)
-	}
-	s.members.adopt(found.startTimes())
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.last == last {
-		s.last, s.walkedAt = found, time.Now()
-	}
-	return found
-}
-
-// walk returns the processes of s that still run, and their descendants. The result is as old as s.
-func (s *snapshot) walk() (*snapshot, error) {
-	partial, err := listSubtrees(slices.Collect(maps.Keys(s.byPID)))
-	m := &members{byPID: s.byPID, list: func() ([]listedProcess, error) { return partial, nil }}
-	m.update()
-	return (&snapshot{listedAt: s.listedAt}).with(m.byPID, s.isGuardian), err
-}
-
-// listSubtrees lists these processes and their descendants, and waits for no other process.
-func listSubtrees(queue []int) (all []listedProcess, err error) {
-	for seen := map[int]bool{}; len(queue) > 0; queue = queue[1:] {
-		pid := queue[0]
-		if seen[pid] {
-			continue
-		}
-		seen[pid] = true
-		found, err := lookUpJobProcess(pid)
-		if err != nil {
-			return nil, err
-		}
-		children, err := listJobChildren(pid)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, found...)
-		queue = append(queue, children...)
-	}
-	return all, nil
 }
 
 // with returns a copy that has further processes, and is as old as s.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -407,28 +408,84 @@ func TestWalkRemembersGuardians(t *testing.T) {
 	}
 }
 
-// A short cleanup would start its worker and exit between two slow walks.
-func TestWalksAreFrequentAfterASignal(t *testing.T) {
+// A short cleanup would start its worker and exit between two slow rounds.
+func TestJobIsFollowedCloselyAfterEachWalk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var walks atomic.Int32
-		replaceLookup(t, func(pid int) ([]listedProcess, error) {
-			walks.Add(1)
-			return []listedProcess{{processID{pid, 1}, 1}}, nil
+		var rounds atomic.Int32
+		replaceLookup(t, func(pid int) ([]listedProcess, error) { return []listedProcess{{processID{pid, 1}, 1}}, nil })
+		replaceChildren(t, func(int) ([]int, error) {
+			rounds.Add(1)
+			return nil, nil
 		})
 		m := &members{}
 		m.addRoots([]listedProcess{{processID{math.MaxInt32, 1}, 1}})
-		p := &polledTree{pid: math.MaxInt32, scanner: newScanner(m), requests: make(chan signalRequest, 1), gone: make(chan struct{})}
-		p.scanner.stalled = true
-		go p.serveSignalRequests()
-		defer close(p.gone)
-		time.Sleep(4 * maxPollPause)
-		p.Signal(unix.SIGTERM)
-		synctest.Wait()
-		walks.Store(0)
-		if time.Sleep(maxPollPause / 2); walks.Load() < 2 {
-			t.Errorf("%d walks have followed the signal", walks.Load())
+		s, gone := newScanner(m), make(chan struct{})
+		go s.follow(gone)
+		defer synctest.Wait()
+		defer close(gone)
+		if time.Sleep(time.Minute); rounds.Load() != 0 {
+			t.Errorf("%d rounds without a stall", rounds.Load())
+		}
+		for range 2 {
+			s.orWalk(nil)
+			s.publish() // the next stall can follow at once
+			rounds.Store(0)
+			if time.Sleep(maxPollPause / 2); rounds.Load() < 2 {
+				t.Errorf("%d rounds have followed the walk", rounds.Load())
+			}
+			time.Sleep(time.Minute)
 		}
 	})
+}
+
+// Two workers hang in their exec, one after the other, and their parent exits meanwhile.
+func TestWorkersThatHangAreKeptAfterTheirParentExits(t *testing.T) {
+	var lookups stalledListing
+	var command atomic.Int64
+	var hanging sync.Map
+	replaceLookup(t, func(pid int) ([]listedProcess, error) {
+		if statOf(pid).PPID == int(command.Load()) {
+			hanging.Store(pid, true)
+			lookups.wait()
+		}
+		return lookUpProcess(pid)
+	})
+	s, p, worker, l := startStalled(t, `trap 'env -i sleep 100 & echo $! >&9' TERM; sleep 100 & echo $! >&9; while :; do wait; done`)
+	p.scanner.orWalk(nil)
+	command.Store(int64(p.pid))
+	var late []int
+	lookups.stallAt(t, func() {
+		for range 2 {
+			unix.Kill(p.pid, unix.SIGTERM)
+			pid := s.readPID()
+			t.Cleanup(func() { unix.Kill(pid, unix.SIGKILL) })
+			late = append(late, pid)
+			harness.Poll(t, "the worker's lookup", func() bool {
+				_, begun := hanging.Load(pid)
+				return begun
+			})
+		}
+	})
+	unix.Kill(worker, unix.SIGKILL)
+	unix.Kill(p.pid, unix.SIGKILL)
+	s.awaitStatus()
+	l.resume()
+	if p.check(); isClosed(p.Gone()) {
+		t.Fatal("the job counts as gone while its workers are looked up")
+	}
+	lookups.resume()
+	harness.Poll(t, "both workers to be known", func() bool {
+		known := s.Children()
+		return slices.Contains(known, late[0]) && slices.Contains(known, late[1])
+	})
+}
+
+func TestChildOfAReusedPIDIsNotAdmitted(t *testing.T) {
+	s := newScanner(&members{})
+	s.admit(processID{unix.Getppid(), 1}, unix.Getpid())
+	if known := s.lastSnapshot().byPID; len(known) != 0 {
+		t.Errorf("the known processes are %v", known)
+	}
 }
 
 func replaceLookup(t *testing.T, f func(int) ([]listedProcess, error)) {
