@@ -223,6 +223,45 @@ class CloseTest extends ServerTestBase {
         assertFalse(isFree());
     }
 
+    @Test
+    void grantThatFollowsAStopIsNotStopped() throws Exception {
+        Grant stopped = client.acquire(key + "-stopped");
+        client.stopWorkAfter(ofSeconds(0));
+        await("the report of a loss", () -> !stopped.isHeld());
+        try (Grant later = client.acquire(key)) {
+            later.extend(ofSeconds(600));
+            assertTrue(later.isHeld());
+        }
+    }
+
+    @Test
+    void laterLimitDoesNotPostponeAStop() throws Exception {
+        Grant grant = client.acquire(key);
+        grant.hold.core.loop.execute(() -> { // so that the stop cannot come between the calls
+            client.stopWorkAfter(ofSeconds(0));
+            client.stopWorkAfter(ofSeconds(600));
+        });
+        await("the report of a loss", () -> !grant.isHeld());
+        assertEquals(LossReason.CLOSED, assertThrows(LockLostException.class, grant::close).reason());
+    }
+
+    @Test
+    void stoppedLockReportsItsLossOnlyAfterTheRelease() throws Exception {
+        Grant grant = client.acquire(key);
+        client.stopWorkAfter(ofSeconds(0));
+        await("the report of a loss", () -> !grant.isHeld());
+        Semaphore gate = new Semaphore(0);
+        grant.hold.core.loop.execute(gate::acquireUninterruptibly);
+        Future<?> release = grant.releaseAsync();
+        try {
+            assertThrows(TimeoutException.class, () -> release.get(50, MILLISECONDS));
+        } finally {
+            gate.release();
+        }
+        assertFails(LockLostException.class, release);
+        assertTrue(isFree());
+    }
+
     /** These are the steps of {@code lead}, with the call between the grant's arrival and its delivery. */
     @Test
     void leaderThatWinsJustBeforePrepareCloseIsStoppedAndKeepsItsKey() throws Exception {
