@@ -131,7 +131,7 @@ final class Core implements Loop.Driver {
         loop.execute(() -> {
             serveUntil = Math.min(serveUntil, deadline);
             failCalls(this::isRefused);
-            dismiss(spec -> spec.leads);
+            dismiss(hold -> hold.ticket.spec.leads);
             holds.whenNoneDelaysClose(() -> ready.complete(true));
         });
         Parking.uninterruptibly(CompletableFuture.anyOf(ready, terminated), closeWait);
@@ -148,14 +148,17 @@ final class Core implements Loop.Driver {
 
     /** It spares ShedLock's locks: their jobs would not stop, but their renewal would. After a shortage, {@link #poll} repeats it. */
     private void stopWork() {
-        events.warn("the shutdown has reached its time limit, so the held locks are reported as lost");
-        dismiss(spec -> spec.extendWhile != null || !spec.delaysClose);
+        Predicate<Hold> stops = hold -> hold.autoExtends() || !hold.ticket.spec.delaysClose;
+        if (holds.list().stream().anyMatch(stops)) {
+            events.warn("the shutdown has reached its time limit, so the held locks are reported as lost");
+        }
+        dismiss(stops);
         stopWorkAt = FOREVER;
     }
 
-    private void dismiss(Predicate<Spec> selected) {
+    private void dismiss(Predicate<Hold> selected) {
         for (Hold hold : holds.list()) {
-            if (selected.test(hold.ticket.spec) && hold.isHeld()) {
+            if (selected.test(hold) && hold.isHeld()) {
                 hold.ending.dismiss();
             }
         }

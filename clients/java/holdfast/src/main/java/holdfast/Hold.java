@@ -195,6 +195,10 @@ final class Hold {
         extendWhile = null;
     }
 
+    boolean autoExtends() {
+        return autoExtends;
+    }
+
     private HoldfastException endError() {
         return Objects.requireNonNullElseGet(loss(), () -> new ReleasedException(ticket.key));
     }

@@ -16,7 +16,7 @@ public enum LossReason {
     MAX_HOLD("its maximum hold has passed", true),
     /**
      * The client was closed, and the key stays held on the server until it expires. {@link Holdfast#prepareClose} and
-     * {@link Holdfast#stopWorkAfter} also report it, but the key is then held until its release.
+     * {@link Holdfast#stopWorkAfter} also report it, but automatic extension then continues until the release.
      */
     CLOSED("the client was closed", false);
 

@@ -62,7 +62,14 @@ final class Releases {
             return CompletableFuture.failedFuture(loss);
         }
         CompletableFuture<Boolean> dismissed = new CompletableFuture<>(); // it is released, but the work may have stopped halfway
-        Futures.handOver(core, send(delay, keepUntil), (released, error) -> dismissed.completeExceptionally(loss));
+        WorkerPool.Job repeat = core.workers.callbacks.prepare(() -> dismissed.completeExceptionally(loss));
+        Futures.whenDone(send(delay, keepUntil), (released, error) -> { // it must not need a callback thread, which may be the caller
+            try {
+                dismissed.completeExceptionally(loss);
+            } catch (VirtualMachineError e) {
+                repeat.submit();
+            }
+        });
         return dismissed;
     }
 

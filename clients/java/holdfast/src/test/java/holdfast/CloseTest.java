@@ -215,6 +215,31 @@ class CloseTest extends ServerTestBase {
     }
 
     @Test
+    void callbackClosesAStoppedLockAlthoughNoThreadCanStart() throws Exception {
+        Grant grant = client.acquire(key);
+        CompletableFuture<LockLostException> thrown = new CompletableFuture<>();
+        grant.onLost(loss -> {
+            grant.hold.core.workers.callbacks.factory = task -> {
+                throw new OutOfMemoryError("unable to create native thread");
+            };
+            thrown.complete(assertThrows(LockLostException.class, grant::close));
+        });
+        client.stopWorkAfter(ofSeconds(0));
+        assertEquals(LossReason.CLOSED, thrown.get(20, SECONDS).reason());
+    }
+
+    @Test
+    void stopSparesSeveralKeysThatDelayTheClose() throws Exception {
+        Grant plain = client.acquire(key + "-plain");
+        try (Grants spared = client.acquireAll(List.of(FIRST_KEY + key, key), DEFAULTS.delayClose())) {
+            client.stopWorkAfter(ofSeconds(0));
+            await("the report of a loss", () -> !plain.isHeld());
+            spared.get(key).extend(ofSeconds(600));
+            assertTrue(spared.isHeld());
+        }
+    }
+
+    @Test
     void stoppedLockRefusesAnExtension() throws Exception {
         Grant grant = client.acquire(key);
         client.stopWorkAfter(ofSeconds(0));
