@@ -488,6 +488,55 @@ func TestChildOfAReusedPIDIsNotAdmitted(t *testing.T) {
 	}
 }
 
+// newScannerOfTestProcess knows only this process, which admit accepts as a running parent.
+func newScannerOfTestProcess(t *testing.T) (*scanner, processID) {
+	self, err := lookUpProcess(unix.Getpid())
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := &members{}
+	m.addRoots(self)
+	return newScanner(m), self[0].processID
+}
+
+// The child could exit before the next round, and orphan its own child.
+func TestGrandchildIsAdmittedInTheSameRound(t *testing.T) {
+	script, job := startTracked(t, polling, `sleep 100 & echo $! >&9; wait`)
+	grandchild := script.readPID()
+	s, self := newScannerOfTestProcess(t)
+	s.admit(self, job.commandPID())
+	harness.Poll(t, "the lookups to end", func() bool { return !s.isAdmitting() })
+	if _, known := s.lastSnapshot().byPID[grandchild]; !known {
+		t.Error("the grandchild is missed")
+	}
+}
+
+// Each lookup that hangs occupies a thread.
+func TestChildThatHangsIsLookedUpOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, self := newScannerOfTestProcess(t)
+		var lookups atomic.Int32
+		resumed := make(chan struct{})
+		replaceChildren(t, func(int) ([]int, error) { return []int{math.MaxInt32}, nil })
+		replaceLookup(t, func(int) ([]listedProcess, error) {
+			lookups.Add(1)
+			<-resumed
+			return nil, nil
+		})
+		s.admitChildren(self)
+		s.admitChildren(self)
+		synctest.Wait()
+		if lookups.Load() != 1 {
+			t.Errorf("%d lookups wait for one child", lookups.Load())
+		}
+		close(resumed)
+		synctest.Wait()
+		if s.isAdmitting() {
+			t.Error("a child that has exited keeps the job from being gone")
+		}
+	})
+}
+
 func replaceLookup(t *testing.T, f func(int) ([]listedProcess, error)) {
 	lookUpJobProcess = f
 	t.Cleanup(func() { lookUpJobProcess = lookUpProcess })
