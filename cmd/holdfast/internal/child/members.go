@@ -82,6 +82,10 @@ func (m *members) confirmEmpty() bool {
 
 // refresh keeps the set as it is if the listing fails, so that the lock is not released early.
 func (m *members) refresh(joins func(processID) bool) {
+	var settled []any // this listing shows each of them that still runs
+	for id := range m.adopted.Range {
+		settled = append(settled, id)
+	}
 	began := time.Now()
 	all, err := m.list()
 	if err != nil {
@@ -97,6 +101,9 @@ func (m *members) refresh(joins func(processID) bool) {
 		} else {
 			others[p.parent] = append(others[p.parent], p)
 		}
+	}
+	for _, id := range settled {
+		m.adopted.Delete(id)
 	}
 	m.byPID = map[int]listedProcess{}
 	for ; len(queue) > 0; queue = queue[1:] {

@@ -124,7 +124,7 @@ func (p *polledTree) check() {
 		} else {
 			m.search()
 		}
-		empty = !commandAlive && !p.scanner.isAdmitting() && m.confirmEmpty()
+		empty = !commandAlive && m.confirmEmpty() && !p.scanner.admittedSince(m.listedAt)
 	})
 	p.mu.Lock()
 	defer p.mu.Unlock()

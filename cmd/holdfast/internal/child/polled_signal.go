@@ -204,6 +204,6 @@ func (d delivery) send(pid int, signals ...syscall.Signal) {
 
 // isStillRunning reports false only if the process is known to have exited.
 func isStillRunning(id processID) bool {
-	found, err := lookUpProcess(id.pid)
+	found, err := lookUpJobProcess(id.pid)
 	return err != nil || slices.ContainsFunc(found, func(p listedProcess) bool { return p.processID == id })
 }

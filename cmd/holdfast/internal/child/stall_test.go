@@ -418,7 +418,7 @@ func TestJobIsFollowedCloselyAfterEachWalk(t *testing.T) {
 			return nil, nil
 		})
 		m := &members{}
-		m.addRoots([]listedProcess{{processID{math.MaxInt32, 1}, 1}})
+		m.addRoots([]listedProcess{{processID{unix.Getpid(), 1}, 1}})
 		s, gone := newScanner(m), make(chan struct{})
 		go s.follow(gone)
 		defer synctest.Wait()
@@ -505,7 +505,7 @@ func TestGrandchildIsAdmittedInTheSameRound(t *testing.T) {
 	grandchild := script.readPID()
 	s, self := newScannerOfTestProcess(t)
 	s.admit(self, job.commandPID())
-	harness.Poll(t, "the lookups to end", func() bool { return !s.isAdmitting() })
+	harness.Poll(t, "the lookups to end", func() bool { return !s.admittedSince(time.Now()) })
 	if _, known := s.lastSnapshot().byPID[grandchild]; !known {
 		t.Error("the grandchild is missed")
 	}
@@ -531,18 +531,87 @@ func TestChildThatHangsIsLookedUpOnce(t *testing.T) {
 		}
 		close(resumed)
 		synctest.Wait()
-		if s.isAdmitting() {
+		if s.admittedSince(time.Now()) {
 			t.Error("a child that has exited keeps the job from being gone")
 		}
 	})
 }
 
-func replaceLookup(t *testing.T, f func(int) ([]listedProcess, error)) {
-	lookUpJobProcess = f
-	t.Cleanup(func() { lookUpJobProcess = lookUpProcess })
+var (
+	replaceLookup   = replaceable(&lookUpJobProcess)
+	replaceChildren = replaceable(&listJobChildren)
+)
+
+// replaceable returns a function that replaces *f for one test. A lookup of an earlier test's job may still be reading *f.
+func replaceable[T any](f *func(int) (T, error)) func(*testing.T, func(int) (T, error)) {
+	original := *f
+	var current atomic.Pointer[func(int) (T, error)]
+	current.Store(&original)
+	*f = func(pid int) (T, error) { return (*current.Load())(pid) }
+	return func(t *testing.T, replacement func(int) (T, error)) {
+		current.Store(&replacement)
+		t.Cleanup(func() { current.Store(&original) })
+	}
 }
 
-func replaceChildren(t *testing.T, f func(int) ([]int, error)) {
-	listJobChildren = f
-	t.Cleanup(func() { listJobChildren = listChildren })
+// The parent hangs in an exec, which must not hide what its healthy children start.
+func TestHangingParentCountsAsRunning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		resumed := make(chan struct{})
+		defer close(resumed)
+		replaceLookup(t, func(pid int) ([]listedProcess, error) {
+			if pid == unix.Getppid() {
+				<-resumed
+			}
+			return []listedProcess{{processID{pid, 1}, unix.Getppid()}}, nil
+		})
+		replaceChildren(t, func(int) ([]int, error) { return nil, nil })
+		s := newScanner(&members{})
+		s.admit(processID{unix.Getppid(), 1}, unix.Getpid())
+		if _, known := s.lastSnapshot().byPID[unix.Getpid()]; !known {
+			t.Error("the child is missed")
+		}
+	})
+}
+
+func TestChildSeenDuringTheLastListingKeepsTheJob(t *testing.T) {
+	const child = math.MaxInt32
+	for name, see := range map[string]func(*scanner){
+		"in its lookup": func(s *scanner) { s.admitting[child] = true },
+		"looked up": func(s *scanner) {
+			s.remember(nil, &snapshot{byPID: map[int]listedProcess{child: {processID{child, 1}, 1}}})
+		},
+		"none": func(*scanner) {},
+	} {
+		p, listings := &polledTree{gone: make(chan struct{})}, 0
+		p.scanner = newScanner(&members{hasEnvEntry: hasEnvEntry, list: func() ([]listedProcess, error) {
+			listings++
+			if listings == 3 {
+				see(p.scanner)
+			}
+			return nil, nil
+		}})
+		if p.check(); isClosed(p.gone) != (name == "none") || listings != 3 {
+			t.Errorf("%s: gone: %t, after %d listings", name, isClosed(p.gone), listings)
+		}
+	}
+}
+
+func TestExitedProcessesAreForgotten(t *testing.T) {
+	self, _ := lookUpProcess(unix.Getpid())
+	exited := listedProcess{processID{math.MaxInt32, 1}, unix.Getpid()}
+	s := newScanner(&members{list: func() ([]listedProcess, error) { return self, nil }})
+	adopted := func() (count int) {
+		for range s.members.adopted.Range {
+			count++
+		}
+		return count
+	}
+	s.remember(nil, &snapshot{byPID: map[int]listedProcess{self[0].pid: self[0], exited.pid: exited}})
+	if known := s.forgetExited().byPID; len(known) != 1 || known[self[0].pid] != self[0] || adopted() != 1 {
+		t.Errorf("in a stall: %v are known, and %d adopted", known, adopted())
+	}
+	if s.members.update(); len(s.members.byPID) != 1 || adopted() != 0 {
+		t.Errorf("after a listing: %v are members, and %d adopted", s.members.byPID, adopted())
+	}
 }

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // orWalk returns the result of a scan or, if that has stalled, the processes of the last snapshot and
@@ -71,13 +73,30 @@ func (s *scanner) follow(done <-chan struct{}) {
 			pause = minPollPause
 		case <-due:
 			pause = min(2*pause, maxPollPause)
-			for _, p := range s.lastSnapshot().byPID {
+			for _, p := range s.forgetExited().byPID {
 				s.admitChildren(p.processID)
 			}
 		case <-done:
 			return
 		}
 	}
+}
+
+// forgetExited removes the processes whose PIDs are free from the last snapshot. It waits for no process.
+func (s *scanner) forgetExited() *snapshot {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	running := maps.Clone(s.last.byPID)
+	for pid, p := range running {
+		if unix.Kill(pid, 0) == unix.ESRCH {
+			delete(running, pid)
+			s.members.adopted.Delete(p.processID)
+		}
+	}
+	if len(running) < len(s.last.byPID) {
+		s.last = (&snapshot{listedAt: s.last.listedAt}).with(running, s.last.isGuardian)
+	}
+	return s.last
 }
 
 // admitChildren does not wait, because a child that hangs in its exec must not hide the next one.
@@ -96,7 +115,7 @@ func (s *scanner) admitChildren(parent processID) {
 // admit makes a child known, even if its parent exits while the lookup stalls.
 func (s *scanner) admit(parent processID, pid int) {
 	var found []listedProcess
-	if isStillRunning(parent) { // otherwise its PID may have been reused
+	if mayStillRun(parent) { // otherwise its PID may have been reused
 		found, _ = lookUpJobProcess(pid)
 	}
 	for _, p := range found {
@@ -108,11 +127,23 @@ func (s *scanner) admit(parent processID, pid int) {
 	delete(s.admitting, pid)
 }
 
-// isAdmitting reports whether a child has been seen that is not yet a member.
-func (s *scanner) isAdmitting() bool {
+// mayStillRun is isStillRunning, but does not wait for a process that hangs in an exec.
+func mayStillRun(id processID) bool {
+	runs := make(chan bool, 1)
+	go func() { runs <- isStillRunning(id) }() // it ends with the lookup
+	select {
+	case result := <-runs:
+		return result
+	case <-time.After(maxSnapshotAge):
+		return true
+	}
+}
+
+// admittedSince reports whether a listing that began at t may lack a process that follow has seen.
+func (s *scanner) admittedSince(t time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.admitting) > 0
+	return len(s.admitting) > 0 || t.Before(s.walkedAt)
 }
 
 // remember makes the found processes members. They replace the last snapshot if that is still old, and
