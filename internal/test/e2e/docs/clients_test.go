@@ -92,21 +92,21 @@ func TestGoSamples(t *testing.T) {
 	r := newReader(t, repoRoot+"/docs/reference/client-go.md")
 	r.writeFile("main.go", goPrelude)
 	build := exec.Command("go", "build", "-o", r.dir+"/samples", r.dir+"/main.go")
-	program := func(call string, replacements ...string) string {
-		source := r.block("c."+call+"(", replacements...)
+	program := func(name, source string) string {
 		imports := importsPattern.FindString(source)
 		end := "return nil"
-		if call == "Lead" { // it leaves err to the reader
+		if name == "Lead" { // it leaves err to the reader
 			end = "return err"
 		}
-		r.writeFile(call+".go", fmt.Sprintf("package main\n%sfunc init() { samples[%q] = func() error {%s%s } }", imports, call, source[len(imports):], end))
-		build.Args = append(build.Args, r.dir+"/"+call+".go")
-		return "exec " + shellQuote(r.dir+"/samples") + " " + call
+		r.writeFile(name+".go", fmt.Sprintf("package main\n%sfunc init() { samples[%q] = func() error {%s%s } }", imports, name, source[len(imports):], end))
+		build.Args = append(build.Args, r.dir+"/"+name+".go")
+		return "exec " + shellQuote(r.dir+"/samples") + " " + name
 	}
 	samples := []sample{
-		{kind: blockSample, command: program("Do"), handlesSIGTERM: true, reportsRelease: true},
-		{kind: trySample, command: program("TryDo", "10*time", "2*time"), handlesSIGTERM: true},
-		{kind: leadSample, command: program("Lead"), handlesSIGTERM: true},
+		{kind: blockSample, command: program("Do", r.block("c.Do(")), handlesSIGTERM: true, reportsRelease: true},
+		{kind: blockSample, command: program("Readme", newReader(t, readme).block("c.Do(")), handlesSIGTERM: true, reportsRelease: true},
+		{kind: trySample, command: program("TryDo", r.block("c.TryDo(", "10*time", "2*time")), handlesSIGTERM: true},
+		{kind: leadSample, command: program("Lead", r.block("c.Lead(")), handlesSIGTERM: true},
 	}
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -140,6 +140,7 @@ func TestPythonSamples(t *testing.T) {
 	indented := strings.ReplaceAll("\n"+r.block("AsyncClient"), "\n", "\n    ")
 	runUnderFaults(r, []sample{
 		{kind: blockSample, command: program(r.block("holdfast.Client.from_env")), reportsRelease: true},
+		{kind: blockSample, command: program(newReader(t, readme).block("holdfast.Client.from_env")), reportsRelease: true},
 		{kind: blockSample, command: program(pythonAsyncio + indented + "\nasyncio.run(main())"), reportsRelease: true},
 		{kind: trySample, command: withClient(r.block("try_with_lock", "wait=10", "wait=2"))},
 		{kind: jobSample, command: job},

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"holdfast/internal/test/harness"
 )
@@ -52,7 +53,7 @@ func TestReadmeCommands(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), pageTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-c", readmePrelude+pageScript(t, readme))
+	cmd := exec.CommandContext(ctx, "unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-c", readmePrelude+pageScript(t, readme)+"bin/holdfast status\n")
 	cmd.Dir = clone
 	out, err := cmd.CombinedOutput()
 	jobs, shown := jobLinePattern.FindAllStringSubmatch(string(out), -1), jobLinePattern.FindAllString(readFile(t, readme), -1)
@@ -66,12 +67,42 @@ func TestReadmeCommands(t *testing.T) {
 	}
 }
 
-// The commands in the README's text take minutes to hours, and other stages of CI or make soak run
-// their tests. Each must still select a test or a target: go test succeeds if -run matches nothing.
+// The curl sample prints what the README shows, and does no work while the key is held.
+func TestReadmeCurl(t *testing.T) {
+	t.Parallel()
+	harness.Need(t, "curl")
+	r, node := newReader(t, readme), harness.StartServer(t, harness.Holdfastd)
+	script := r.block("/v1/acquire", "localhost:7621", node.HTTPAddr, "wait=10", "wait=0.1")
+	anyToken := regexp.MustCompile(`token \d+`)
+	shown := anyToken.ReplaceAllString(r.block("working for up to 45 s, with fencing token 4"), "")
+	for range 2 {
+		if out := r.start(script).expectExit(0); strings.TrimSpace(anyToken.ReplaceAllString(out, "")) != strings.TrimSpace(shown) {
+			t.Errorf("the output is\n%s", out)
+		}
+	}
+	harness.Dial(t, node.NativeAddr, "").RoundTrip(harness.Try("report", time.Hour))
+	if out := r.start(script).expectExit(0); strings.Contains(out, "working") || !strings.Contains(out, "409") {
+		t.Errorf("with a busy key, the output is\n%s", out)
+	}
+}
+
+func TestReadmeSamplesDoNotScrollSideways(t *testing.T) {
+	for _, b := range codeBlocks(t, readme) {
+		for line := range strings.SplitSeq(b.text, "\n") {
+			if width := len(strings.ReplaceAll(line, "\t", "        ")); width > 80 {
+				t.Errorf("%d columns: %s", width, line)
+			}
+		}
+	}
+}
+
+// The commands in the text of the README and of the page on the guarantees' tests take minutes to hours, and
+// other stages of CI or make soak run them. Each must still select a test or a target: go test succeeds if
+// -run matches nothing.
 func TestReadmeNamesExistingChecks(t *testing.T) {
 	t.Parallel()
 	harness.Slow(t)
-	commands := inlineCommandPattern.FindAllStringSubmatch(readFile(t, readme), -1)
+	commands := inlineCommandPattern.FindAllStringSubmatch(readFile(t, readme)+readFile(t, repoRoot+"/docs/internals/guarantee-tests.md"), -1)
 	if len(commands) == 0 {
 		t.Fatal("the README names no command")
 	}

@@ -76,7 +76,7 @@ func TestReleasedPathsExist(t *testing.T) {
 
 // Each section of the guarantees has a row in the table of tests, and each test there exists.
 func TestGuaranteesHaveTests(t *testing.T) {
-	table := readFile(t, repoRoot+"/docs/internals/guarantee-tests.md")
+	_, table, _ := strings.Cut(readFile(t, repoRoot+"/docs/internals/guarantee-tests.md"), "## Tests by guarantee")
 	for _, page := range []string{"guarantees.md", "priority-mode.md"} {
 		for _, m := range headingPattern.FindAllStringSubmatch(readFile(t, repoRoot+"/docs/reference/"+page), -1) {
 			if strings.HasPrefix(m[0], "## ") && !strings.Contains(table, page+anchorOf(m[1])+")") {
