@@ -21,6 +21,8 @@ export RAPID_SEED = $(TEST_SEED)
 .PHONY: help
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@echo
+	@echo 'Details: testing.md, performance.md and releasing.md in docs/internals.'
 
 .PHONY: build
 build: ## build bin/holdfastd and bin/holdfast
@@ -29,16 +31,16 @@ build: ## build bin/holdfastd and bin/holdfast
 	CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags '-s -w -X main.version=$(VERSION)' -o bin/holdfast ./cmd/holdfast
 
 .PHONY: install
-install: build ## install both programs in PREFIX/bin (/usr/local/bin), under DESTDIR if it is set
+install: build ## install both programs in PREFIX/bin (/usr/local/bin)
 	umask 022 && mkdir -p "$(DESTDIR)$(PREFIX)/bin"
 	install -m 755 bin/holdfastd bin/holdfast "$(DESTDIR)$(PREFIX)/bin/"
 
 .PHONY: run
-run: build ## start a single node on 127.0.0.1:7620 (TCP) and :7621 (HTTP)
+run: build ## start a node on 127.0.0.1:7620 (TCP) and :7621 (HTTP)
 	@exec bin/holdfastd
 
 .PHONY: cluster
-cluster: build ## start three nodes on 127.0.0.1, native ports 7620, 7630 and 7640; MODE=raft for Raft mode
+cluster: build ## start three local nodes; MODE=raft for Raft mode
 	@MODE='$(MODE)' exec tools/cluster.sh
 
 .PHONY: image
@@ -46,15 +48,15 @@ image: ## build the container image holdfast
 	@VERSION='$(VERSION)' tools/image.sh
 
 .PHONY: demo
-demo: ## three nodes in containers: kill the active, restart it, partition it, and see what a client experiences; also MODE=raft
+demo: ## kill and partition nodes in containers; also MODE=raft
 	@VERSION='$(VERSION)' MODE='$(MODE)' tools/demo.sh
 
 .PHONY: release
-release: ## archives, packages, image and chart in bin/release; REPOSITORY=HOST/OWNER/NAME also tags the Go modules
+release: ## archives, packages, image and chart in bin/release
 	@VERSION='$(VERSION)' tools/release.sh
 
 .PHONY: generate
-generate: templ commonjs manifests ## regenerate: templ components, the JavaScript client for require(), deploy/kubernetes, docs/reference/configuration.md
+generate: templ commonjs manifests ## rewrite the generated code, manifests and docs
 	go test ./cmd/server ./internal/config -run '^Test(ConfigurationPage|Help|CheckConfig)$$' -rewrite
 
 .PHONY: templ commonjs manifests
@@ -78,13 +80,13 @@ commonjs:
 	{ echo '$(NOTICE)'; sed 's,"./index.js","./index.cjs",' clients/js/testing.d.ts; } >clients/js/testing.d.cts
 
 .PHONY: screenshots
-screenshots: setup ## pictures of every page of the dashboard, light, dark and phone, in bin/screenshots
+screenshots: setup ## pictures of the dashboard in bin/screenshots
 	@mkdir -p bin/screenshots
 	go test ./internal/web/ui -run '^TestPages$$' -count=1 -screenshots=$(CURDIR)/bin/screenshots
 	go test ./internal/test/e2e/cluster -run '^TestOnCallQuestions$$/raft' -count=1 -screenshots=$(CURDIR)/bin/screenshots
 
 .PHONY: pictures
-pictures: ## retake the pictures in docs/images from a busy cluster; needs Chromium
+pictures: ## retake the pictures in docs/images; needs Chromium
 	@mkdir -p bin/pictures
 	go build -buildvcs=false -ldflags "-X main.version=v$$(cat VERSION)" -o bin/pictures/holdfastd ./cmd/server
 	TEST_BIN_DIR=$(CURDIR)/bin/pictures go test ./internal/test/e2e/cluster -run '^TestBusyClusterIsHealthy$$' -count=1 -screenshots=$(CURDIR)/bin/pictures
@@ -92,7 +94,7 @@ pictures: ## retake the pictures in docs/images from a busy cluster; needs Chrom
 	cp bin/pictures/TestBusyClusterIsHealthy-key-dark.png docs/images/key.png
 
 .PHONY: check
-check: format vet cross lint workflows generated tidy todo vulnerabilities ## formatting, vet, staticcheck, linters, actionlint, generated files, go.mod
+check: format vet cross lint workflows generated tidy todo vulnerabilities ## formatting, vet, linters, generated files, go.mod
 
 # internal/test/testrun/plan.go lists the stages of both suites.
 .PHONY: test
@@ -100,7 +102,7 @@ test: ## the tests to run before a commit; needs only Go
 	@$(TESTRUN) test
 
 .PHONY: test-all
-test-all: ## make test, then the rest of CI: linters, the race detector, all clients, deployments, fuzzing; as root it installs what it needs
+test-all: ## all that CI runs; as root it installs what it needs
 	@$(TESTRUN) test rest
 
 .PHONY: test-rest
@@ -109,19 +111,19 @@ test-rest:
 
 .PHONY: test-release
 test-release: export TEST_REGISTRIES_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/holdfast/registries
-test-release: ## build all platforms, publish to registries on loopback, and install from them; needs root
+test-release: ## publish a release on loopback, install it; needs root
 	@tools/setup.sh
 	go -C deploy/check test -tags release -run '^TestRelease$$' -count=1 -v -timeout 1h
 
 .PHONY: test-kubernetes
 test-kubernetes: export TEST_KUBERNETES_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/holdfast/kubernetes-1.34
-test-kubernetes: ## the chart, the manifests and their manual on a real cluster, about 20 minutes; see CONTRIBUTING.md
+test-kubernetes: ## the chart and the manifests on a real cluster
 	@tools/setup.sh
 	go -C deploy/check test -tags kubernetes -run '^TestKubernetes$$/$(SCENARIOS)' -parallel 6 -count=1 -v -timeout 1h
 
 .PHONY: test-machines
 test-machines: export TEST_KERNEL_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/holdfast/kernel
-test-machines: ## power cuts and the arm64 server under QEMU, and the short tests as on a Mac; see CONTRIBUTING.md
+test-machines: ## power cuts, arm64, and the short tests as on a Mac
 	@tools/setup.sh
 	go test -tags machines ./internal/test/e2e/machines -count=1 -v -timeout 2h $(MACHINEFLAGS)
 
@@ -129,7 +131,7 @@ test-machines: ## power cuts and the arm64 server under QEMU, and the short test
 unexport CMD
 .PHONY: stress
 stress: export STRESS_COMMAND := $(value CMD)
-stress: ## repeat CMD TIMES times (20) beside a busy loop, with stalls of STALL seconds (0.4)
+stress: ## repeat CMD beside a busy loop, with stalls
 	@go build -buildvcs=false -o bin/stress ./internal/test/stress
 	@exec bin/stress $(TIMES:%=-times %) $(STALL:%=-stall %) "$$STRESS_COMMAND"
 
@@ -142,25 +144,25 @@ bench: ## run the Go benchmarks
 	go test -run '^$$' -bench . -benchmem ./...
 
 .PHONY: compare
-compare: setup build ## measure the server and the clients against Redis (6 minutes): the tables and chart of docs/internals/performance.md
+compare: setup build ## measure the server and the clients beside Redis
 	go -C bench run ./compare -holdfastd ../bin/holdfastd -svg ../docs/images/throughput.svg $(COMPAREFLAGS)
 
 .PHONY: bench-raft
-bench-raft: setup build ## Raft mode beside etcd, about nine minutes; RAFTFLAGS=-parts=endurance for ten minutes with a follower down
+bench-raft: setup build ## measure Raft mode beside etcd
 	go -C bench/etcd build -o ../../bin/bench-etcd .
 	go -C bench run ./raft $(RAFTFLAGS)
 
 .PHONY: bench-redis-proxy
-bench-redis-proxy: setup build ## holdfast redis-proxy beside Redis and the native protocol, about two minutes
+bench-redis-proxy: setup build ## measure holdfast redis-proxy beside Redis
 	go -C bench run ./raft -parts=redis-proxy $(RAFTFLAGS)
 
 .PHONY: bench-crowds
-bench-crowds: setup build ## 1,000 and 10,000 connections at once, beside Redis and etcd, about five minutes; RAFTFLAGS=-holdfastd=/PATH measures another build
+bench-crowds: setup build ## measure 1,000 and 10,000 connections at once
 	go -C bench/etcd build -o ../../bin/bench-etcd .
 	go -C bench run ./raft -parts=crowds -rounds=3 $(RAFTFLAGS)
 
 .PHONY: bench-java
-bench-java: setup build ## the Java client beside Redisson on Redis and Curator on ZooKeeper, or with BASELINE=COMMIT beside that commit's client; half an hour or more
+bench-java: setup build ## measure the Java client beside Redisson and Curator
 	bench/java/run.sh
 
 .PHONY: bench-cost
@@ -168,7 +170,7 @@ bench-cost: ## instructions per lock, beside a release; needs valgrind
 	bench/instructions.sh $(COSTFLAGS)
 
 .PHONY: figures
-figures: compare bench-cost bench-raft bench-redis-proxy bench-crowds bench-java ## the benchmarks of docs/internals/performance.md; needs an idle machine
+figures: compare bench-cost bench-raft bench-redis-proxy bench-crowds bench-java ## all published benchmarks; needs an idle machine
 	go test ./cmd/holdfast/internal/bench -run '^$$' -bench Gateway -benchtime 2s -count 3
 	go -C bench run ./raft -parts=memory,endurance
 	TEST_ALONE=1 go test ./internal/test/e2e -run '^TestAttacks$$' -count=1 -v
@@ -182,7 +184,7 @@ figures: compare bench-cost bench-raft bench-redis-proxy bench-crowds bench-java
 .PHONY: soak
 soak: TEST_SEED := $(shell echo $$((RANDOM << 15 | RANDOM | 1 << 30)))
 soak: export TEST_RUNTIMES := all
-soak: setup ## long runs with a fresh seed, hours: every test, the clients on every pinned runtime, ten million model steps, every seeded fault, 300,000 simulated histories, an hour of histories with real clients and random settings, a thousand kills with a journal, gaps in service, partitions that heal, the examples under every fault, attacks, a release, the demo with Compose v2, power cuts, arm64, Kubernetes, a minute of each fuzz target
+soak: setup ## every test and the long runs, with a fresh seed; hours
 	@echo 'to run with the same seed: make soak TEST_SEED=$(TEST_SEED)'
 	$(TESTRUN) test
 	MODEL_STEPS=10000000 go test ./internal/locks -run '^TestModel$$' -count=1 -v -timeout 2h
