@@ -8,6 +8,18 @@ exempt=$(git ls-tree -r --name-only "$baseline")
 java_baseline=df294f4f
 exempt+=$'\n'$(git ls-tree -r --name-only "$java_baseline" | grep '\.java$')
 
+# lint_javascript FILE... runs the ESLint of tools/runtimes/package.json on the Node.js that it is installed with.
+lint_javascript() {
+    local runtime modules
+    runtime=$(tools/runtimes.sh list | sed -n 's/^node-newest //p')
+    if [[ -z $runtime ]]; then
+        echo "lint: ESLint is missing: tools/setup.sh installs it with micromamba, as part of node-newest" >&2
+        return 1
+    fi
+    modules=$runtime/tools/node_modules
+    NODE_PATH=$modules "$runtime/bin/node" "$modules/.bin/eslint" --max-warnings 0 "$@"
+}
+
 # lint_java FILE... runs Checkstyle on the files, and Error Prone with NullAway on the main sources of clients/java.
 # It works on a copy, because Maven does not compile classes again that are up to date.
 lint_java() (
@@ -40,10 +52,7 @@ done < <(git ls-files --cached --others --exclude-standard | grep -vxF "$exempt"
 status=0
 if ((${#python[@]})); then flake8 "${python[@]}" || status=1; fi
 if ((${#shell[@]})); then shellcheck --external-sources "${shell[@]}" || status=1; fi
-if ((${#javascript[@]})); then
-    # NODE_PATH lets Debian's eslint find its modules under a Node.js that is not Debian's.
-    NODE_PATH=/usr/share/nodejs eslint --format unix --max-warnings 0 "${javascript[@]}" || status=1
-fi
+if ((${#javascript[@]})); then lint_javascript "${javascript[@]}" || status=1; fi
 if ((${#java[@]})); then lint_java "${java[@]}" || status=1; fi
 echo "lint: ${#python[@]} Python, ${#javascript[@]} JavaScript, ${#java[@]} Java and ${#shell[@]} shell files"
 exit "$status"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what the tests need beyond Go and make, where it is missing: as root, with apt. Where it cannot, it says
 # what is missing and goes on: the tests that need it skip themselves, and make test-all lists them.
-# The pinned runtimes of the clients need no root, but micromamba: see tools/runtimes.sh.
+# The pinned runtimes of the clients, and ESLint, need no root, but micromamba: see tools/runtimes.sh.
 set -euo pipefail
 
 needed=( # command:package
@@ -28,7 +28,6 @@ needed=( # command:package
     npm:npm # its package
     tsc:node-typescript # and its types
     flake8:flake8 # tools/lint.sh
-    eslint:eslint
     shellcheck:shellcheck
     systemd-analyze:systemd # the service is tested under it
     pgrep:procps
