@@ -74,6 +74,16 @@ func TestReleasedPathsExist(t *testing.T) {
 	}
 }
 
+// A build without a tag reports its commit, by which a user finds the release in the changelog.
+func TestChangelogNamesReleasedCommits(t *testing.T) {
+	headings := regexp.MustCompile(`(?m)^## .*\+([0-9a-f]{7,})\)$`).FindAllStringSubmatch(readFile(t, repoRoot+"/CHANGELOG.md"), -1)
+	for commit := range strings.FieldsSeq(readFile(t, repoRoot+"/tools/released")) {
+		if !slices.ContainsFunc(headings, func(m []string) bool { return strings.HasPrefix(commit, m[1]) }) {
+			t.Errorf("CHANGELOG.md has no heading such as \"## X.Y.Z (vX.Y.Z-dev+%.8s)\"", commit)
+		}
+	}
+}
+
 // Each section of the guarantees has a row in the table of tests, and each test there exists.
 func TestGuaranteesHaveTests(t *testing.T) {
 	_, table, _ := strings.Cut(readFile(t, repoRoot+"/docs/internals/guarantee-tests.md"), "## Tests by guarantee")
