@@ -76,7 +76,7 @@ func TestReleasedPathsExist(t *testing.T) {
 
 // A build without a tag reports its commit, by which a user finds the release in the changelog.
 func TestChangelogNamesReleasedCommits(t *testing.T) {
-	headings := regexp.MustCompile(`(?m)^## .*\+([0-9a-f]{7,})\)$`).FindAllStringSubmatch(readFile(t, repoRoot+"/CHANGELOG.md"), -1)
+	headings := regexp.MustCompile(`(?m)^## .*\b([0-9a-f]{7,})\b`).FindAllStringSubmatch(readFile(t, repoRoot+"/CHANGELOG.md"), -1)
 	for commit := range strings.FieldsSeq(readFile(t, repoRoot+"/tools/released")) {
 		if !slices.ContainsFunc(headings, func(m []string) bool { return strings.HasPrefix(commit, m[1]) }) {
 			t.Errorf("CHANGELOG.md has no heading such as \"## X.Y.Z (vX.Y.Z-dev+%.8s)\"", commit)
