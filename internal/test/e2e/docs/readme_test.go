@@ -81,7 +81,7 @@ func TestReadmeCurl(t *testing.T) {
 		}
 	}
 	harness.Dial(t, node.NativeAddr, "").RoundTrip(harness.Try("report", time.Hour))
-	if out := r.start(script).expectExit(0); strings.Contains(out, "working") || !strings.Contains(out, "409") {
+	if out := r.start(script).expectExit(1); strings.Contains(out, "working") || !strings.Contains(out, "409") {
 		t.Errorf("with a busy key, the output is\n%s", out)
 	}
 }
