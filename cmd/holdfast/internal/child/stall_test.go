@@ -173,7 +173,9 @@ func TestStalledKillTakesHalfOfTheMargin(t *testing.T) {
 }
 
 // lateWorkerScript starts a worker on SIGUSR1 that has no marker, leaves the process group and ignores SIGTERM.
-const lateWorkerScript = `trap '(trap "" TERM; exec setsid env -i /bin/sh -c "echo \$\$ >&9; exec sleep 100") &' USR1; sleep 100 & echo $! >&9; while :; do wait; done`
+// Its first worker leaves the group too, or make stress would resume it.
+const lateWorkerScript = `trap '(trap "" TERM; exec setsid env -i /bin/sh -c "echo \$\$ >&9; exec sleep 100") &' USR1; ` +
+	`setsid sh -c 'echo $$ >&9; exec sleep 100' & while :; do wait; done`
 
 // The late worker starts while no listing returns. The signal orphans it.
 func TestWorkerThatStartsDuringAStallIsNotMissed(t *testing.T) {
@@ -298,14 +300,16 @@ func TestNoSignalOrphansAWorkerWhileTheWalkStalls(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var lookups stalledListing
-			replaceLookup(t, func(pid int) ([]listedProcess, error) {
-				lookups.wait()
-				return lookUpProcess(pid)
-			})
 			s, p, worker, _ := startStalled(t, lateWorkerScript)
 			unix.Kill(p.pid, unix.SIGUSR1)
 			late := s.readPID()
 			defer unix.Kill(late, unix.SIGKILL)
+			replaceLookup(t, func(pid int) ([]listedProcess, error) {
+				if pid == late {
+					lookups.wait()
+				}
+				return lookUpProcess(pid)
+			})
 			p.killMargin = 100 * time.Millisecond
 			lookups.stallAt(t, func() { end(s) })
 			if !slices.Contains(s.Children(), worker) {
