@@ -571,7 +571,8 @@ func TestHangingParentCountsAsRunning(t *testing.T) {
 		})
 		replaceChildren(t, func(int) ([]int, error) { return nil, nil })
 		s := newScanner(&members{})
-		s.admit(processID{unix.Getppid(), 1}, unix.Getpid())
+		go s.admit(processID{unix.Getppid(), 1}, unix.Getpid())
+		time.Sleep(2 * maxSnapshotAge)
 		if _, known := s.lastSnapshot().byPID[unix.Getpid()]; !known {
 			t.Error("the child is missed")
 		}
@@ -612,10 +613,49 @@ func TestExitedProcessesAreForgotten(t *testing.T) {
 		return count
 	}
 	s.remember(nil, &snapshot{byPID: map[int]listedProcess{self[0].pid: self[0], exited.pid: exited}})
-	if known := s.forgetExited().byPID; len(known) != 1 || known[self[0].pid] != self[0] || adopted() != 1 {
-		t.Errorf("in a stall: %v are known, and %d adopted", known, adopted())
+	if known := s.forgetExited().byPID; len(known) != 1 || known[self[0].pid] != self[0] {
+		t.Errorf("in a stall: %v are known", known)
 	}
 	if s.members.update(); len(s.members.byPID) != 1 || adopted() != 0 {
 		t.Errorf("after a listing: %v are members, and %d adopted", s.members.byPID, adopted())
+	}
+}
+
+// A parent that hangs in an exec cannot reap, so every round lists its exited child again.
+func TestParentThatHangsIsLookedUpOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, self := newScannerOfTestProcess(t)
+		var waiting atomic.Int32
+		resumed := make(chan struct{})
+		defer close(resumed)
+		replaceChildren(t, func(int) ([]int, error) { return []int{math.MaxInt32}, nil })
+		replaceLookup(t, func(pid int) ([]listedProcess, error) {
+			if pid == self.pid {
+				waiting.Add(1)
+				<-resumed
+			}
+			return nil, nil
+		})
+		for range 240 {
+			s.admitChildren(self)
+			time.Sleep(maxPollPause)
+		}
+		if waiting.Load() != 1 {
+			t.Errorf("%d lookups wait for one parent", waiting.Load())
+		}
+	})
+}
+
+func TestListingKeepsChildOfForgottenProcess(t *testing.T) {
+	parent := listedProcess{processID{math.MaxInt32, 1}, 1}
+	child := listedProcess{processID{unix.Getpid(), 1}, parent.pid}
+	var s *scanner
+	s = newScanner(&members{hasEnvEntry: hasEnvEntry, list: func() ([]listedProcess, error) {
+		s.forgetExited() // both are read; the parent exits while the listing stalls
+		return []listedProcess{parent, child}, nil
+	}})
+	s.remember(nil, &snapshot{byPID: map[int]listedProcess{parent.pid: parent}})
+	if _, known := s.scan((*members).update).byPID[child.pid]; !known {
+		t.Error("the child is missed")
 	}
 }

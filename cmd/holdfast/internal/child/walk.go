@@ -87,10 +87,9 @@ func (s *scanner) forgetExited() *snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	running := maps.Clone(s.last.byPID)
-	for pid, p := range running {
+	for pid := range running {
 		if unix.Kill(pid, 0) == unix.ESRCH {
 			delete(running, pid)
-			s.members.adopted.Delete(p.processID)
 		}
 	}
 	if len(running) < len(s.last.byPID) {
@@ -115,27 +114,32 @@ func (s *scanner) admitChildren(parent processID) {
 // admit makes a child known, even if its parent exits while the lookup stalls.
 func (s *scanner) admit(parent processID, pid int) {
 	var found []listedProcess
-	if mayStillRun(parent) { // otherwise its PID may have been reused
+	runs, lookupEnded := mayStillRun(parent)
+	if runs { // otherwise its PID may have been reused
 		found, _ = lookUpJobProcess(pid)
 	}
 	for _, p := range found {
 		s.remember(nil, &snapshot{byPID: map[int]listedProcess{pid: p}})
 		s.admitChildren(p.processID)
 	}
+	<-lookupEnded // or each round would start another for a child that the parent cannot reap
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.admitting, pid)
 }
 
 // mayStillRun is isStillRunning, but does not wait for a process that hangs in an exec.
-func mayStillRun(id processID) bool {
-	runs := make(chan bool, 1)
-	go func() { runs <- isStillRunning(id) }() // it ends with the lookup
+func mayStillRun(id processID) (runs bool, lookupEnded <-chan struct{}) {
+	result, ended := make(chan bool, 1), make(chan struct{})
+	go func() { // it ends with the lookup
+		defer close(ended)
+		result <- isStillRunning(id)
+	}()
 	select {
-	case result := <-runs:
-		return result
+	case runs = <-result:
+		return runs, ended
 	case <-time.After(maxSnapshotAge):
-		return true
+		return true, ended
 	}
 }
 
