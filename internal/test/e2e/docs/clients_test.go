@@ -108,9 +108,11 @@ func TestGoSamples(t *testing.T) {
 		{kind: trySample, command: program("TryDo", r.block("c.TryDo(", "10*time", "2*time")), handlesSIGTERM: true},
 		{kind: leadSample, command: program("Lead", r.block("c.Lead(")), handlesSIGTERM: true},
 	}
+	shortLease := program("ShortLease", newReader(t, readme).block("c.Do(", "30*time", "3*time"))
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+	checkOutlastsLease(r, shortLease)
 	r.block("holdfasttest.New") // that package's tests run it
 	runUnderFaults(r, samples)
 	r.checkSamplesUsed()
@@ -137,6 +139,7 @@ func TestPythonSamples(t *testing.T) {
 	r.writeFile("test_sample.py", r.block("pytest"))
 	r.start(cd + "PYTHONPYCACHEPREFIX= " + python + " -Bm pytest -p pytest_holdfast -p no:cacheprovider " + shellQuote(r.dir)).expect("1 passed").expectExit(0)
 
+	checkOutlastsLease(r, program(newReader(t, readme).block("holdfast.Client.from_env", "lease=30", "lease=3")))
 	indented := strings.ReplaceAll("\n"+r.block("AsyncClient"), "\n", "\n    ")
 	runUnderFaults(r, []sample{
 		{kind: blockSample, command: program(r.block("holdfast.Client.from_env")), reportsRelease: true},

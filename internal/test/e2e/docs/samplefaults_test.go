@@ -64,6 +64,17 @@ func runUnderFaults(r *reader, samples []sample) {
 	}
 }
 
+// checkOutlastsLease checks that a block sample with a lease of 3 s keeps its lock for longer.
+func checkOutlastsLease(r *reader, command string) {
+	r.t.Run("work that outlasts the lease", func(t *testing.T) {
+		node := harness.StartServer(t, harness.Holdfastd)
+		x := &reader{t: t, dir: r.dir, env: append(slices.Clone(r.env), "HOLDFAST_ADDRS="+node.NativeAddr, "HOLDFAST_HTTP_ADDRS="+node.HTTPAddr)}
+		p := x.start(command).expect("^working")
+		x.start("holdfast run --wait 4s " + blockSample + " -- true").expectExit(75)
+		p.send("return").expectExit(0)
+	})
+}
+
 func (x trial) startWork() *terminal { return x.start(x.command).expect("^working") }
 
 func (x trial) checkHeld(want bool) {
