@@ -17,6 +17,7 @@ var (
 	localCurlPattern       = regexp.MustCompile(`curl [^\n]*[ '"](http://)?localhost:7621`)
 	inlineCurlPattern      = regexp.MustCompile("`(curl [^`\n]*localhost:7621[^`\n]*)`")
 	tokenAssignmentPattern = regexp.MustCompile(`(?m)^(?:if )?\w+=\$\(curl .*/v1/acquire\?key=([\w/-]+).*`)
+	refusalBranchPattern   = regexp.MustCompile(`(\nelse\n.*)?\nfi\n`)
 	waitParamPattern       = regexp.MustCompile(`wait=\d+`)
 )
 
@@ -47,7 +48,7 @@ func standbyScript(t *testing.T, page string) string {
 	}
 	for _, b := range codeBlocks(t, page) {
 		if (b.language == "sh" || b.language == "bash") && localCurlPattern.MatchString(b.text) {
-			s.WriteString(strings.ReplaceAll(b.text, "\nfi\n", "\nelse exit 1; fi\n")) // the key is free now
+			s.WriteString(refusalBranchPattern.ReplaceAllString(b.text, "\nelse exit 1; fi\n")) // the key is free now
 		}
 	}
 	for _, m := range inlineCurlPattern.FindAllStringSubmatch(string(text), -1) {
