@@ -13,8 +13,9 @@ lint_javascript() {
     local runtime modules
     runtime=$(tools/runtimes.sh list | sed -n 's/^node-newest //p')
     if [[ -z $runtime ]]; then
-        echo "lint: ESLint is missing: tools/setup.sh installs it with micromamba, as part of node-newest" >&2
-        return 1
+        echo "lint: ESLint is missing, so JavaScript is not checked: tools/setup.sh installs it with micromamba, as part of node-newest" >&2
+        [[ -z ${NO_SKIP:-} ]] # like a skipped test, it fails in CI
+        return
     fi
     modules=$runtime/tools/node_modules
     NODE_PATH=$modules "$runtime/bin/node" "$modules/.bin/eslint" --max-warnings 0 "$@"

@@ -44,4 +44,12 @@ func TestLintRejectsJavaScriptMistakes(t *testing.T) {
 			t.Errorf("%s: want a report of the rule %q (empty: none), got %v:\n%s", c.file, c.rule, err, out)
 		}
 	}
+	for _, noSkip := range []string{"", "1"} { // without ESLint, only CI fails
+		lint := exec.Command(dir + "/tools/lint.sh")
+		lint.Env = append(os.Environ(), "PATH="+dir+"/tools:"+os.Getenv("PATH"), "RUNTIME=", "FILE=clean.js", "NO_SKIP="+noSkip)
+		out, err := lint.CombinedOutput()
+		if (err == nil) != (noSkip == "") || !strings.Contains(string(out), "ESLint is missing") {
+			t.Errorf("without ESLint and with NO_SKIP=%q, got %v:\n%s", noSkip, err, out)
+		}
+	}
 }

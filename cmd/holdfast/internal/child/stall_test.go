@@ -356,7 +356,7 @@ func TestJobIsWalkedAgainAfterAStall(t *testing.T) {
 	})
 }
 
-// The worker's parent exits while the first walk stalls, so the second cannot find the worker anew.
+// The worker's parent exits while the first walk stalls, so the second cannot find the worker again.
 func TestSecondWalkKeepsWhatTheFirstHasShown(t *testing.T) {
 	const command, worker, hanging = math.MaxInt32 - 2, math.MaxInt32 - 1, math.MaxInt32
 	synctest.Test(t, func(t *testing.T) {
