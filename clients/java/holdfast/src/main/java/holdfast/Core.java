@@ -131,7 +131,11 @@ final class Core implements Loop.Driver {
         loop.execute(() -> {
             serveUntil = Math.min(serveUntil, deadline);
             failCalls(this::isRefused);
-            dismiss(hold -> hold.ticket.spec.leads);
+            for (Hold hold : holds.list()) {
+                if (hold.ticket.spec.leads && hold.isHeld()) {
+                    hold.ending.dismiss();
+                }
+            }
             holds.whenNoneDelaysClose(() -> ready.complete(true));
         });
         Parking.uninterruptibly(CompletableFuture.anyOf(ready, terminated), closeWait);
@@ -146,22 +150,13 @@ final class Core implements Loop.Driver {
         loop.execute(() -> stopWorkAt = Math.min(stopWorkAt, loop.now() + delay));
     }
 
-    /** It spares ShedLock's locks: their jobs would not stop, but their renewal would. After a shortage, {@link #poll} repeats it. */
+    /** After a shortage, {@link #poll} repeats it. */
     private void stopWork() {
-        Predicate<Hold> stops = hold -> hold.autoExtends() || !hold.ticket.spec.delaysClose;
-        if (holds.list().stream().anyMatch(stops)) {
-            events.warn("the shutdown has reached its time limit, so the held locks are reported as lost");
+        if (holds.count() > 0) {
+            events.warn("the shutdown has reached its time limit, so the work that still holds a lock is told to stop");
         }
-        dismiss(stops);
+        holds.list().forEach(Hold::stopWork);
         stopWorkAt = FOREVER;
-    }
-
-    private void dismiss(Predicate<Hold> selected) {
-        for (Hold hold : holds.list()) {
-            if (selected.test(hold) && hold.isHeld()) {
-                hold.ending.dismiss();
-            }
-        }
     }
 
     /** It looks at all calls each time, because a withdrawal can lead to a release. */

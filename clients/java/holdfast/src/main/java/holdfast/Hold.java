@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import java.util.function.ObjIntConsumer;
 import org.jspecify.annotations.Nullable;
 
@@ -195,10 +196,6 @@ final class Hold {
         extendWhile = null;
     }
 
-    boolean autoExtends() {
-        return autoExtends;
-    }
-
     private HoldfastException endError() {
         return Objects.requireNonNullElseGet(loss(), () -> new ReleasedException(ticket.key));
     }
@@ -316,6 +313,19 @@ final class Hold {
             });
             notifying = true;
             job.submit();
+        }
+    }
+
+    /** Tells the program that a shutdown has reached its time limit. */
+    void stopWork() {
+        if (!isHeld()) {
+            return;
+        }
+        Consumer<Grant> callback = ticket.spec.onStop;
+        if (callback == null) {
+            ending.dismiss();
+        } else {
+            core.workers.callbacks.execute(() -> core.events.call(callback, grant));
         }
     }
 

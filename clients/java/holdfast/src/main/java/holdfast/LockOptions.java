@@ -3,6 +3,7 @@ package holdfast;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.function.Consumer;
+import java.util.function.Consumer;
 import java.util.function.ObjIntConsumer;
 import org.jspecify.annotations.Nullable;
 
@@ -130,6 +131,14 @@ public final class LockOptions {
      */
     public LockOptions delayClose() {
         return with(s -> s.delaysClose = true);
+    }
+
+    /**
+     * Has {@link Holdfast#stopWorkAfter} pass the grant to this callback, on another thread, instead of reporting a loss. The grant stays
+     * held and can be extended. It is for an adapter whose framework would stop extending a lost lock, but let its job run on.
+     */
+    public LockOptions onStop(Consumer<Grant> callback) {
+        return with(s -> s.onStop = Checks.notNull("onStop", callback));
     }
 
     /** Returns a copy of the arguments, for the caller to change. */

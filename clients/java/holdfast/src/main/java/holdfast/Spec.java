@@ -6,6 +6,7 @@ import static holdfast.Time.SECOND;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import java.util.function.ObjIntConsumer;
 import org.jspecify.annotations.Nullable;
 
@@ -33,6 +34,7 @@ final class Spec {
     byte @Nullable [] ticket;
     @Nullable BooleanSupplier extendWhile; // asked before each automatic extension; null for none
     @Nullable ObjIntConsumer<Grant> onContended;
+    @Nullable Consumer<Grant> onStop;
 
     Spec copy() {
         Spec copy = new Spec();
@@ -53,6 +55,7 @@ final class Spec {
         copy.ticket = ticket;
         copy.extendWhile = extendWhile;
         copy.onContended = onContended;
+        copy.onStop = onStop;
         return copy;
     }
 

@@ -15,8 +15,10 @@ import static org.junit.jupiter.api.Assertions.fail;
 import holdfast.testing.Relay;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
@@ -177,9 +179,8 @@ class CloseTest extends ServerTestBase {
     }
 
     @Test
-    void stopWorkAfterWaitsForItsDelayAndSparesAnAdaptersLock() throws Exception {
+    void stopWorkAfterWaitsForItsDelay() throws Exception {
         Grant plain = client.acquire(key);
-        Grant spared = client.acquire(key + "-adapter", DEFAULTS.delayClose());
         client.stopWorkAfter(ofSeconds(600));
         plain.extend(ofSeconds(600));
         plain.extend(ofSeconds(600));
@@ -189,7 +190,6 @@ class CloseTest extends ServerTestBase {
         assertFalse(isFree());
         assertEquals(LossReason.CLOSED, assertThrows(LockLostException.class, plain::close).reason());
         assertTrue(isFree());
-        spared.close();
     }
 
     @Test
@@ -229,11 +229,20 @@ class CloseTest extends ServerTestBase {
     }
 
     @Test
-    void stopSparesSeveralKeysThatDelayTheClose() throws Exception {
-        Grant plain = client.acquire(key + "-plain");
-        try (Grants spared = client.acquireAll(List.of(FIRST_KEY + key, key), DEFAULTS.delayClose())) {
+    void stopEndsALoopThatExtendsByHandAndDelaysTheClose() throws Exception {
+        Grant grant = client.acquire(key, DEFAULTS.delayClose());
+        client.stopWorkAfter(ofSeconds(0));
+        await("the report of a loss", () -> !grant.isHeld());
+        assertThrows(LockLostException.class, () -> grant.extend(ofSeconds(600)));
+    }
+
+    @Test
+    void stopOnlyCallsTheCallbackOfALockThatHasOne() throws Exception {
+        Set<String> stopped = ConcurrentHashMap.newKeySet();
+        LockOptions options = DEFAULTS.onStop(grant -> stopped.add(grant.key())).delayClose();
+        try (Grants spared = client.acquireAll(List.of(FIRST_KEY + key, key), options)) {
             client.stopWorkAfter(ofSeconds(0));
-            await("the report of a loss", () -> !plain.isHeld());
+            await("a callback for each key", () -> stopped.equals(Set.of(FIRST_KEY + key, key)));
             spared.get(key).extend(ofSeconds(600));
             assertTrue(spared.isHeld());
         }

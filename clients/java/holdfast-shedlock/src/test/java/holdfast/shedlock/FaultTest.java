@@ -11,6 +11,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.Holdfast;
+import holdfast.LockOptions;
 import holdfast.NoActiveException;
 import holdfast.ServerException;
 import holdfast.testing.Cluster;
@@ -22,8 +23,11 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import net.javacrumbs.shedlock.core.DefaultLockingTaskExecutor;
 import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
+import net.javacrumbs.shedlock.core.LockExtender;
 import net.javacrumbs.shedlock.core.LockProvider;
+import net.javacrumbs.shedlock.core.LockingTaskExecutor;
 import net.javacrumbs.shedlock.core.SimpleLock;
 import net.javacrumbs.shedlock.support.KeepAliveLockProvider;
 import net.javacrumbs.shedlock.support.LockException;
@@ -173,6 +177,35 @@ class FaultTest {
             Thread.currentThread().interrupt();
             assertTrue(extended.extend(LONG, ZERO).isEmpty());
             assertTrue(Thread.interrupted());
+        }
+    }
+
+    @Test
+    void theLimitOfAShutdownEndsAJobThatExtendsItsLock() throws Exception {
+        try (Cluster cluster = Cluster.single(); Holdfast other = cluster.builder().build(); Holdfast holdfast = cluster.builder().build()) {
+            Runnable endless = () -> {
+                holdfast.stopWorkAfter(ofMillis(200));
+                while (true) {
+                    LockExtender.extendActiveLock(LONG, ZERO);
+                }
+            };
+            LockingTaskExecutor executor = new DefaultLockingTaskExecutor(new HoldfastLockProvider(holdfast));
+            assertThrows(LockExtender.LockCanNotBeExtendedException.class, () -> executor.executeWithLock(endless, config("job", LONG)));
+            assertTrue(other.tryAcquire("job").isPresent());
+        }
+    }
+
+    @Test
+    void keepAliveRenewsAfterTheLimitOfAShutdown() throws Exception {
+        ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
+        try (Cluster cluster = Cluster.single(); Holdfast other = cluster.builder().build(); Holdfast holdfast = cluster.builder().build()) {
+            SimpleLock job = keepAlive(new HoldfastLockProvider(holdfast), timer).lock(config("job", ofMillis(3400))).orElseThrow();
+            holdfast.stopWorkAfter(ZERO);
+            assertTrue(other.tryAcquire("job", LockOptions.defaults().maxWait(ofMillis(7000))).isEmpty());
+            job.unlock();
+            assertTrue(other.tryAcquire("job").isPresent());
+        } finally {
+            timer.shutdown();
         }
     }
 
