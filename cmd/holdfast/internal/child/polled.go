@@ -74,6 +74,7 @@ var (
 	listJobProcesses = listProcesses
 	lookUpJobProcess = lookUpProcess
 	listJobChildren  = listChildren
+	isPIDFree        = func(pid int) bool { return syscall.Kill(pid, 0) == syscall.ESRCH }
 )
 
 func (p *polledTree) reap() {

@@ -28,13 +28,17 @@ type scanner struct {
 
 	mu        sync.Mutex // guards the fields below
 	last      *snapshot
-	walkedAt  time.Time    // when remember last changed it
-	admitting map[int]bool // the PIDs that admit is looking up
-	stalled   bool         // a caller has stopped waiting, and no scan has ended since
+	walkedAt  time.Time                 // when remember last changed it
+	admitting map[int]bool              // the PIDs that admit is deciding on
+	checks    map[processID]*reuseCheck // those in progress
+	stalled   bool                      // a caller has stopped waiting, and no scan has ended since
 }
 
 func newScanner(m *members) *scanner {
-	s := &scanner{walked: make(chan struct{}, 1), turn: make(chan struct{}, 1), members: m, admitting: map[int]bool{}}
+	s := &scanner{
+		walked: make(chan struct{}, 1), turn: make(chan struct{}, 1), members: m,
+		admitting: map[int]bool{}, checks: map[processID]*reuseCheck{},
+	}
 	s.publish()
 	return s
 }

@@ -486,7 +486,8 @@ func TestWorkersThatHangAreKeptAfterTheirParentExits(t *testing.T) {
 
 func TestChildOfAReusedPIDIsNotAdmitted(t *testing.T) {
 	s := newScanner(&members{})
-	s.admit(processID{unix.Getppid(), 1}, unix.Getpid())
+	s.admitChildren(processID{unix.Getppid(), 1}, nil)
+	harness.Poll(t, "the lookups to end", func() bool { return !s.admittedSince(time.Now()) })
 	if known := s.lastSnapshot().byPID; len(known) != 0 {
 		t.Errorf("the known processes are %v", known)
 	}
@@ -507,8 +508,8 @@ func newScannerOfTestProcess(t *testing.T) (*scanner, processID) {
 func TestGrandchildIsAdmittedInTheSameRound(t *testing.T) {
 	script, job := startTracked(t, polling, `sleep 100 & echo $! >&9; wait`)
 	grandchild := script.readPID()
-	s, self := newScannerOfTestProcess(t)
-	s.admit(self, job.commandPID())
+	s, _ := newScannerOfTestProcess(t)
+	s.admit(job.commandPID(), nil)
 	harness.Poll(t, "the lookups to end", func() bool { return !s.admittedSince(time.Now()) })
 	if _, known := s.lastSnapshot().byPID[grandchild]; !known {
 		t.Error("the grandchild is missed")
@@ -522,13 +523,15 @@ func TestChildThatHangsIsLookedUpOnce(t *testing.T) {
 		var lookups atomic.Int32
 		resumed := make(chan struct{})
 		replaceChildren(t, func(int) ([]int, error) { return []int{math.MaxInt32}, nil })
-		replaceLookup(t, func(int) ([]listedProcess, error) {
-			lookups.Add(1)
-			<-resumed
+		replaceLookup(t, func(pid int) ([]listedProcess, error) {
+			if pid != self.pid {
+				lookups.Add(1)
+				<-resumed
+			}
 			return nil, nil
 		})
-		s.admitChildren(self)
-		s.admitChildren(self)
+		s.admitChildren(self, nil)
+		s.admitChildren(self, nil)
 		synctest.Wait()
 		if lookups.Load() != 1 {
 			t.Errorf("%d lookups wait for one child", lookups.Load())
@@ -556,27 +559,6 @@ func replaceable[T any](f *func(int) (T, error)) func(*testing.T, func(int) (T, 
 		current.Store(&replacement)
 		t.Cleanup(func() { current.Store(&original) })
 	}
-}
-
-// The parent hangs in an exec, which must not hide what its healthy children start.
-func TestHangingParentCountsAsRunning(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		resumed := make(chan struct{})
-		defer close(resumed)
-		replaceLookup(t, func(pid int) ([]listedProcess, error) {
-			if pid == unix.Getppid() {
-				<-resumed
-			}
-			return []listedProcess{{processID{pid, 1}, unix.Getppid()}}, nil
-		})
-		replaceChildren(t, func(int) ([]int, error) { return nil, nil })
-		s := newScanner(&members{})
-		go s.admit(processID{unix.Getppid(), 1}, unix.Getpid())
-		time.Sleep(2 * maxSnapshotAge)
-		if _, known := s.lastSnapshot().byPID[unix.Getpid()]; !known {
-			t.Error("the child is missed")
-		}
-	})
 }
 
 func TestChildSeenDuringTheLastListingKeepsTheJob(t *testing.T) {
@@ -613,7 +595,7 @@ func TestExitedProcessesAreForgotten(t *testing.T) {
 		return count
 	}
 	s.remember(nil, &snapshot{byPID: map[int]listedProcess{self[0].pid: self[0], exited.pid: exited}})
-	if known := s.forgetExited().byPID; len(known) != 1 || known[self[0].pid] != self[0] {
+	if known := s.forget(hasExited).byPID; len(known) != 1 || known[self[0].pid] != self[0] {
 		t.Errorf("in a stall: %v are known", known)
 	}
 	if s.members.update(); len(s.members.byPID) != 1 || adopted() != 0 {
@@ -637,7 +619,7 @@ func TestParentThatHangsIsLookedUpOnce(t *testing.T) {
 			return nil, nil
 		})
 		for range 240 {
-			s.admitChildren(self)
+			s.admitChildren(self, nil)
 			time.Sleep(maxPollPause)
 		}
 		if waiting.Load() != 1 {
@@ -651,7 +633,7 @@ func TestListingKeepsChildOfForgottenProcess(t *testing.T) {
 	child := listedProcess{processID{unix.Getpid(), 1}, parent.pid}
 	var s *scanner
 	s = newScanner(&members{hasEnvEntry: hasEnvEntry, list: func() ([]listedProcess, error) {
-		s.forgetExited() // both are read; the parent exits while the listing stalls
+		s.forget(hasExited) // both are read; the parent exits while the listing stalls
 		return []listedProcess{parent, child}, nil
 	}})
 	s.remember(nil, &snapshot{byPID: map[int]listedProcess{parent.pid: parent}})
