@@ -7,4 +7,5 @@
 //
 // Tests that need a Docker engine or root are skipped without one. Most tests wait much of the time,
 // so run them with -parallel 8. They must not share a host port, an address or a Docker name.
+// The two demos depend on real leases and timeouts, so "make test-all" runs nothing beside them.
 package check

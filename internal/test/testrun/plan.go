@@ -95,6 +95,8 @@ func testSuite(ordinary []string, system string) []phase {
 // restSuite is what make test-all runs after make test.
 func restSuite(ordinary []string) []phase {
 	clients := stage{name: "clients", flags: "-parallel 2 -timeout 1h", packages: e2e, tests: clientSuites}
+	// On a busy machine their nodes can stall for seconds, which loses locks that the demo expects to keep.
+	demos := stage{name: "demos", module: "deploy/check", flags: "-parallel 2", packages: ".", tests: []string{"TestDemo", "TestDemoInRaftMode"}}
 	return []phase{
 		{{
 			{name: "setup", shell: "tools/setup.sh"},
@@ -111,7 +113,7 @@ func restSuite(ordinary []string) []phase {
 				{name: "cancels", packages: cluster, tests: []string{"TestCancelsLeaveNothing"}, args: "-cancels 100000"},
 				{name: "conformance", flags: "-tags faults -parallel 2", packages: conformance,
 					tests: []string{"TestFaultyClients", "TestEveryRuleIsBrokenByAFault", "TestGoClient", "TestOtherLanguages"}},
-				{name: "deploy", module: "deploy/check", flags: "-parallel 8", packages: "./..."},
+				{name: "deploy", module: "deploy/check", flags: "-parallel 8 -skip '" + demos.pattern() + "'", packages: "./..."},
 			},
 			{ // These mostly wait. They must not compile much, which would disturb the timing of the first lane.
 				clients,
@@ -131,6 +133,7 @@ func restSuite(ordinary []string) []phase {
 		},
 		{{ // stages that measure time, or rewrite files that others read
 			{name: "timed", env: harness.AloneEnv + "=1", flags: "-p 1", timed: true},
+			demos,
 			{name: "fuzz", shell: "FUZZTIME=5 FUZZTARGETS='" + fuzzed + "' tools/fuzz.sh"},
 			{name: "generated", shell: "make -s generated"},
 		}},
