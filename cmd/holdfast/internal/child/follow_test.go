@@ -111,6 +111,11 @@ func (h *hangingParent) remove(pid int) {
 func (h *hangingParent) resume(t *testing.T, want ...int) {
 	t.Helper()
 	h.change(func() { close(h.resumed) })
+	h.wantKnown(t, want...)
+}
+
+func (h *hangingParent) wantKnown(t *testing.T, want ...int) {
+	t.Helper()
 	if known := slices.Sorted(maps.Keys(h.lastSnapshot().byPID)); !slices.Equal(known, want) {
 		t.Errorf("the known PIDs are %v, want %v", known, want)
 	}
@@ -174,5 +179,33 @@ func TestPIDReusedInTheJobIsFollowedWhileTheParentHangs(t *testing.T) {
 		h.start(worker, grandchildPID, 5)
 		h.exit(grandchildPID)
 		h.resume(t, parentPID, childPID, worker)
+	})
+}
+
+// reuse gives a PID to a stranger that has a child, both between two rounds.
+func (h *hangingParent) reuse(pid, child int) {
+	h.change(func() {
+		h.remove(pid)
+		h.processes[pid] = listedProcess{processID{pid, 8}, 1}
+		h.processes[child] = listedProcess{processID{child, 9}, pid}
+	})
+}
+
+func TestParentIsCheckedAgainForALaterChild(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := followHangingParent(t)
+		h.start(childPID, parentPID, 2)
+		h.resume(t, parentPID, childPID)
+		h.reuse(parentPID, childPID+1)
+		h.wantKnown(t, childPID)
+	})
+}
+
+func TestStrangerWithThePIDOfAFollowedChildAddsNoProcess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := followHangingParent(t)
+		h.start(childPID, parentPID, 2)
+		h.reuse(childPID, grandchildPID)
+		h.resume(t, parentPID)
 	})
 }

@@ -484,16 +484,7 @@ func TestWorkersThatHangAreKeptAfterTheirParentExits(t *testing.T) {
 	})
 }
 
-func TestChildOfAReusedPIDIsNotAdmitted(t *testing.T) {
-	s := newScanner(&members{})
-	s.admitChildren(processID{unix.Getppid(), 1}, nil)
-	harness.Poll(t, "the lookups to end", func() bool { return !s.admittedSince(time.Now()) })
-	if known := s.lastSnapshot().byPID; len(known) != 0 {
-		t.Errorf("the known processes are %v", known)
-	}
-}
-
-// newScannerOfTestProcess knows only this process, which admit accepts as a running parent.
+// newScannerOfTestProcess knows only this process.
 func newScannerOfTestProcess(t *testing.T) (*scanner, processID) {
 	self, err := lookUpProcess(unix.Getpid())
 	if err != nil {
