@@ -104,14 +104,18 @@ type reuseCheck struct {
 func (s *scanner) checkReuseLocked(id processID) *reuseCheck {
 	if s.checks[id] == nil {
 		s.checks[id] = &reuseCheck{done: make(chan struct{})}
-		go s.checkReuse(id, s.checks[id]) // it ends with the lookup
+		go s.checkReuse(id, s.checks[id]) // it ends with the lookup, or with the process
 	}
 	return s.checks[id]
 }
 
 func (s *scanner) checkReuse(id processID, check *reuseCheck) {
 	defer close(check.done)
-	found, _ := lookUpJobProcess(id.pid)
+	found, err := lookUpJobProcess(id.pid)
+	for err != nil && !hasExited(id) {
+		time.Sleep(maxPollPause)
+		found, err = lookUpJobProcess(id.pid)
+	}
 	check.reused = len(found) > 0 && found[0].processID != id
 	if check.reused {
 		s.forget(func(known processID) bool { return known == id })

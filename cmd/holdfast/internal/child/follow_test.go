@@ -10,6 +10,10 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"golang.org/x/sys/unix"
+
+	"holdfast/internal/test/harness"
 )
 
 var replaceIsFree = func() func(*testing.T, func(int) (bool, error)) {
@@ -29,7 +33,7 @@ type hangingParent struct {
 
 	mu        sync.Mutex
 	processes map[int]listedProcess
-	failing   bool // lookups of other PIDs fail
+	failing   int // the PID whose lookups fail
 }
 
 const parentPID, childPID, grandchildPID = 1 << 30, 1<<30 + 1, 1<<30 + 2
@@ -62,7 +66,7 @@ func (h *hangingParent) lookUp(pid int) ([]listedProcess, error) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.failing && pid != parentPID {
+	if pid == h.failing {
 		return nil, errors.New("no memory")
 	}
 	if p, ok := h.processes[pid]; ok {
@@ -159,9 +163,9 @@ func TestDescendantsOfAHangingStrangerAreNeverKnown(t *testing.T) {
 func TestFailedLookupIsRepeatedWhileTheParentHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := followHangingParent(t)
-		h.change(func() { h.failing = true })
+		h.change(func() { h.failing = childPID })
 		h.start(childPID, parentPID, 2)
-		h.change(func() { h.failing = false })
+		h.change(func() { h.failing = 0 })
 		h.start(grandchildPID, childPID, 3)
 		h.exit(childPID)
 		h.resume(t, parentPID, grandchildPID)
@@ -208,4 +212,49 @@ func TestStrangerWithThePIDOfAFollowedChildAddsNoProcess(t *testing.T) {
 		h.reuse(childPID, grandchildPID)
 		h.resume(t, parentPID)
 	})
+}
+
+func TestFailedReuseCheckIsRepeated(t *testing.T) {
+	for started, want := range map[int64][]int{1: {parentPID, childPID}, 2: nil} {
+		synctest.Test(t, func(t *testing.T) {
+			h := followHangingParent(t)
+			h.change(func() { h.failing = parentPID })
+			h.start(parentPID, 1, started)
+			h.start(childPID, parentPID, 3)
+			h.resume(t, parentPID)
+			h.change(func() { h.failing = 0 })
+			if known := slices.Sorted(maps.Keys(h.lastSnapshot().byPID)); !slices.Equal(known, want) {
+				t.Errorf("parent started at %d: the known PIDs are %v, want %v", started, known, want)
+			}
+		})
+	}
+}
+
+// Only this process's listing stalls here. The guardian's knowledge dies with it.
+func TestJobSignalledInAStallIsFollowedWithoutTheGuardian(t *testing.T) {
+	for name, signal := range map[string]func(Process){
+		"command":  func(p Process) { p.Signal(unix.SIGTERM) },
+		"all":      func(p Process) { p.SignalAll(unix.SIGTERM) },
+		"deadline": func(p Process) { p.SetDeadline(Deadline{Term: time.Now(), Kill: time.Now().Add(time.Hour)}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newStalledListing(t)
+			var own *polledTree
+			text := `trap 'trap "" TERM; env -i sleep 100 & echo $! >&9' TERM; echo ready >&9; while :; do sleep 0.01; done`
+			s := startScriptWith(t, "exec 2>/dev/null; "+text, func(c *Command, d Deadline) (Process, error) {
+				c.Marker, c.KillAfter = newMarker(), time.Hour
+				guardian, socket, err := startGuardian(polling, c.Marker)
+				if err != nil {
+					return nil, err
+				}
+				own = guardian.(*polledTree)
+				return startGuarded(guardian, socket, c, d)
+			})
+			s.wantLine("ready")
+			l.stallAt(t, own.wake)
+			signal(s.Process)
+			worker := s.readPID()
+			harness.Poll(t, "the worker to be known", func() bool { return own.remaining()[worker] != 0 })
+		})
+	}
 }
