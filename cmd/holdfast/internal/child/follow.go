@@ -4,6 +4,7 @@ package child
 
 import (
 	"maps"
+	"os"
 	"slices"
 	"time"
 )
@@ -51,10 +52,32 @@ func (s *scanner) admitChildren(parent processID, ancestors []*reuseCheck) {
 	for _, pid := range children {
 		if _, known := s.last.byPID[pid]; !known && !s.admitting[pid] {
 			s.admitting[pid] = true
-			checks := append(slices.Clone(ancestors), s.checkReuseLocked(parent))
+			checks := slices.Clone(ancestors)
+			if !s.last.isOwnDescendant(parent.pid) {
+				checks = append(checks, s.checkReuseLocked(parent))
+			}
 			go s.admit(pid, checks) // one per process, and it ends with the lookups
 		}
 	}
+}
+
+// isOwnDescendant reports whether the known parents of pid still lead to this process. It then
+// belongs to the job even if the PID was reused. Unlike a lookup, this waits for no process.
+func (s *snapshot) isOwnDescendant(pid int) bool {
+	for range len(s.byPID) { // reused PIDs can form a cycle
+		p, known := s.byPID[pid]
+		if !known {
+			return false
+		}
+		if siblings, _ := listJobChildren(p.parent); !slices.Contains(siblings, pid) {
+			return false
+		}
+		if p.parent == os.Getpid() {
+			return true
+		}
+		pid = p.parent
+	}
+	return false
 }
 
 // admit makes a child known unless the PID of an ancestor was reused, even if they exit meanwhile.

@@ -258,3 +258,29 @@ func TestJobSignalledInAStallIsFollowedWithoutTheGuardian(t *testing.T) {
 		})
 	}
 }
+
+// They must be known in time for SIGSTOP. A chain of parents up to this process shows that no PID was reused.
+func TestChildrenOfAHangingDescendantAreKnownAtOnce(t *testing.T) {
+	const commandPID = parentPID - 1
+	for orphaned, wantKnown := range map[int]bool{0: true, parentPID: false, commandPID: false} {
+		synctest.Test(t, func(t *testing.T) {
+			h := followHangingParent(t)
+			defer close(h.resumed)
+			chain := map[int]listedProcess{
+				commandPID: {processID{commandPID, 1}, unix.Getpid()},
+				parentPID:  {processID{parentPID, 1}, commandPID},
+			}
+			h.remember(nil, &snapshot{byPID: chain})
+			h.change(func() {
+				maps.Copy(h.processes, chain)
+				if orphaned != 0 {
+					h.processes[orphaned] = listedProcess{processID{orphaned, 1}, 1}
+				}
+			})
+			h.start(childPID, parentPID, 2)
+			if _, known := h.lastSnapshot().byPID[childPID]; known != wantKnown {
+				t.Errorf("with orphan %d: the child is known: %t", orphaned, known)
+			}
+		})
+	}
+}
