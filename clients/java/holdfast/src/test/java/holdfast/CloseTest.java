@@ -12,6 +12,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.Assertions.fail;
 
+import holdfast.testing.Cluster;
 import holdfast.testing.Relay;
 import java.util.ArrayList;
 import java.util.List;
@@ -24,6 +25,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.logging.Logger;
 import org.junit.jupiter.api.Test;
@@ -166,6 +168,31 @@ class CloseTest extends ServerTestBase {
         assertTrue(isFree());
     }
 
+    /** The calls are those of a Spring shutdown. Only a release can free the key in time, because the lease is long. */
+    @ParameterizedTest
+    @ValueSource(strings = {"priority", "raft"})
+    void shutdownThroughAStandbyFreesTheKeyOnlyAfterTheStoppedWork(String mode) throws Exception {
+        try (Cluster cluster = mode.equals("raft") ? Cluster.raft() : Cluster.priority(); Holdfast rival = cluster.builder().build();
+                Holdfast closing = cluster.builder().addresses(cluster.address((cluster.active() + 1) % 3)).configuredAddressesOnly(true).build()) {
+            CountDownLatch started = new CountDownLatch(1);
+            AtomicBoolean returned = new AtomicBoolean();
+            Future<?> work = inThread(() -> closing.callWithLock(key, DEFAULTS.lease(ofSeconds(600)).delayClose(), grant -> {
+                started.countDown();
+                assertThrows(InterruptedException.class, () -> Thread.sleep(60_000));
+                Thread.sleep(500); // its cleanup
+                return returned.getAndSet(true);
+            }));
+            assertTrue(started.await(30, SECONDS));
+            Future<Boolean> grantedAfterTheWork = inThread(() -> rival.callWithLock(key, grant -> returned.get()));
+            await("the waiter", () -> count(cluster, key, "waiters_total") == 1);
+            closing.stopWorkAfter(ofMillis(100));
+            closing.prepareClose();
+            closing.close();
+            assertTrue(grantedAfterTheWork.get(20, SECONDS), "the rival got the key while the work ran");
+            assertFails(LockLostException.class, work);
+        }
+    }
+
     @Test
     void stoppedTryIsLost() throws Exception {
         var result = client.tryCallWithLock(key, DEFAULTS.delayClose(), grant -> {
@@ -246,6 +273,27 @@ class CloseTest extends ServerTestBase {
             spared.get(key).extend(ofSeconds(600));
             assertTrue(spared.isHeld());
         }
+    }
+
+    @Test
+    void stopCallbackThatBlocksDoesNotStallTheClient() throws Exception {
+        Semaphore gate = new Semaphore(0);
+        Grant grant = client.acquire(key, DEFAULTS.onStop(stopped -> gate.acquireUninterruptibly()));
+        client.stopWorkAfter(ofSeconds(0));
+        try {
+            await("the callback", gate::hasQueuedThreads);
+            grant.releaseAsync().get(20, SECONDS);
+        } finally {
+            gate.release();
+        }
+    }
+
+    @Test
+    void prepareCloseStopsALeaderThatHasAStopCallback() {
+        assertClosed(inThread(() -> lead(DEFAULTS.onStop(grant -> {}), grant -> {
+            inThread(Executors.callable(client::prepareClose));
+            new CountDownLatch(1).await();
+        })));
     }
 
     @Test

@@ -196,6 +196,20 @@ class FaultTest {
     }
 
     @Test
+    void theLimitOfAShutdownEndsAnExtensionThatKeepsTrying() throws Exception {
+        try (Cluster cluster = Cluster.single(); Relay relay = new Relay(cluster);
+                Holdfast holdfast = cluster.builder().addresses(relay.address()).build()) {
+            SimpleLock lock = new HoldfastLockProvider(holdfast).lock(config("job", LONG)).orElseThrow();
+            relay.refuse("job", 5, Integer.MAX_VALUE);
+            holdfast.stopWorkAfter(ofMillis(300));
+            assertTrue(lock.extend(LONG, ZERO).isEmpty());
+            relay.refuse("job", 5, 0);
+            lock.unlock();
+            assertEquals(0, holdfast.holders("job").total());
+        }
+    }
+
+    @Test
     void keepAliveRenewsAfterTheLimitOfAShutdown() throws Exception {
         ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
         try (Cluster cluster = Cluster.single(); Holdfast other = cluster.builder().build(); Holdfast holdfast = cluster.builder().build()) {
