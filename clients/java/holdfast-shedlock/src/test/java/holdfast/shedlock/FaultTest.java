@@ -19,6 +19,7 @@ import holdfast.testing.Relay;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.concurrent.Executors;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.ScheduledExecutorService;
@@ -206,6 +207,25 @@ class FaultTest {
             relay.refuse("job", 5, 0);
             lock.unlock();
             assertEquals(0, holdfast.holders("job").total());
+        }
+    }
+
+    @Test
+    void theLimitOfAShutdownEndsAHeartbeatOnAnotherThread() throws Exception {
+        try (Cluster cluster = Cluster.single(); Holdfast holdfast = cluster.builder().build()) {
+            SimpleLock first = new HoldfastLockProvider(holdfast).lock(config("job", LONG)).orElseThrow();
+            FutureTask<Boolean> heartbeat = new FutureTask<>(() -> {
+                Optional<SimpleLock> lock = first.extend(LONG, ZERO);
+                boolean extendedBefore = lock.isPresent();
+                holdfast.stopWorkAfter(ZERO);
+                while (lock.isPresent()) {
+                    lock = lock.get().extend(LONG, ZERO);
+                }
+                return extendedBefore;
+            });
+            new Thread(heartbeat).start();
+            assertTrue(heartbeat.get(30, TimeUnit.SECONDS));
+            assertEquals(1, holdfast.holders("job").total());
         }
     }
 
