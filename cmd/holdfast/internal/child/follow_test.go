@@ -284,3 +284,14 @@ func TestChildrenOfAHangingDescendantAreKnownAtOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestFailingReuseCheckEndsWithTheParent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := followHangingParent(t)
+		h.change(func() { h.failing = parentPID })
+		h.start(childPID, parentPID, 2)
+		h.resume(t, parentPID)
+		h.exit(parentPID)
+		h.wantKnown(t, childPID)
+	})
+}
