@@ -3,8 +3,10 @@
 package child
 
 import (
+	"encoding/gob"
 	"errors"
 	"maps"
+	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -294,4 +296,32 @@ func TestFailingReuseCheckEndsWithTheParent(t *testing.T) {
 		h.exit(parentPID)
 		h.wantKnown(t, childPID)
 	})
+}
+
+// The guardian's signal can orphan a new process before its parent has walked the job. Here the
+// parent never walks, and the command stays, so its exit reports nothing.
+func TestGuardianReportsTheProcessesThatItFindsInAStall(t *testing.T) {
+	s, p, _, _ := startStalled(t, `trap 'env -i sleep 100 & echo $! >&9' USR1; sleep 100 & echo $! >&9; while :; do wait; done`)
+	unix.Kill(p.pid, unix.SIGUSR1)
+	late := s.readPID()
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		defer w.Close()
+		sendEvents(gob.NewEncoder(w), s.Process.(*watchdog))
+	}()
+	known := newMembers("", listProcesses, hasEnvEntry)
+	own := &polledTree{scanner: newScanner(known), exited: make(chan Status, 1), gone: make(chan struct{})}
+	own.exited <- Status{}
+	g := &guardedProcess{guardian: own, exited: make(chan Status, 2), gone: make(chan struct{})}
+	go g.wait(gob.NewDecoder(r), r)
+	s.Signal(unix.SIGCONT)
+	harness.Poll(t, "the parent to know the late worker", func() bool {
+		return own.scanner.scan((*members).update).startTimes()[late] != 0
+	})
+	if len(g.exited) > 0 {
+		t.Error("the report counts as the command's exit")
+	}
 }

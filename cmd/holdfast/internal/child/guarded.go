@@ -82,14 +82,14 @@ func (g *guardedProcess) wait(in *gob.Decoder, socket *os.File) {
 		if in.Decode(&e) != nil {
 			break
 		}
+		if len(e.Remaining) > 0 {
+			t.scanner.members.adopt(e.Remaining) // the guardian polls at other times, so it may know more
+		}
 		if e.Overdue != 0 {
 			g.ending.Store(true)
 			g.followIfStalled()
 			g.overdueSignals <- e.Overdue
-		} else {
-			if len(e.Remaining) > 0 {
-				t.scanner.members.adopt(e.Remaining) // the guardian polls at other times, so it may know more
-			}
+		} else if !e.Found {
 			reported = true
 			g.exited <- e.Exited
 		}

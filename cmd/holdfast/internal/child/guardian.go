@@ -43,9 +43,11 @@ type controlRequest struct {
 	Deadline monotonicDeadline
 }
 
-// jobEvent reports a signal that the deadline caused or, if Overdue is 0, the command's exit.
+// jobEvent reports a signal that the deadline caused, the processes found in a stall or, if neither
+// Overdue nor Found is set, the command's exit.
 type jobEvent struct {
 	Overdue   syscall.Signal
+	Found     bool
 	Exited    Status
 	Remaining map[int]int64 // with polling: see polledTree.remaining
 }
@@ -96,13 +98,20 @@ func serveGuardian(socket *os.File) {
 
 // sendEvents reports events to the parent. It returns when the job is gone and all events are sent.
 func sendEvents(out *gob.Encoder, w *watchdog) {
+	var found <-chan struct{}
+	t, polled := w.job.(*polledTree)
+	if polled {
+		found = t.scanner.found
+	}
 	for !isClosed(w.Gone()) || len(w.Overdue())+len(w.Exited()) > 0 {
 		select {
 		case sig := <-w.Overdue():
 			out.Encode(jobEvent{Overdue: sig})
+		case <-found: // a signal may orphan them before the parent sees them
+			out.Encode(jobEvent{Found: true, Remaining: t.remaining()})
 		case status := <-w.Exited():
 			e := jobEvent{Exited: status}
-			if t, polled := w.job.(*polledTree); polled {
+			if polled {
 				e.Remaining = t.remaining()
 			}
 			out.Encode(e)

@@ -21,6 +21,7 @@ type snapshot struct {
 // volume. So a caller can stop waiting, and walk the job's own processes instead.
 type scanner struct {
 	walked chan struct{} // capacity 1: tells follow of a walk
+	found  chan struct{} // capacity 1: tells sendEvents that remember was called
 
 	turn      chan struct{} // capacity 1: filled during a scan, and guards the next two fields
 	members   *members
@@ -36,7 +37,7 @@ type scanner struct {
 
 func newScanner(m *members) *scanner {
 	s := &scanner{
-		walked: make(chan struct{}, 1), turn: make(chan struct{}, 1), members: m,
+		walked: make(chan struct{}, 1), found: make(chan struct{}, 1), turn: make(chan struct{}, 1), members: m,
 		admitting: map[int]bool{}, checks: map[processID]*reuseCheck{},
 	}
 	s.publish()

@@ -71,4 +71,8 @@ func (s *scanner) remember(old, found *snapshot) {
 		found = s.last.with(found.byPID, s.last.isGuardian)
 	}
 	s.last, s.walkedAt = found, time.Now()
+	select {
+	case s.found <- struct{}{}:
+	default:
+	}
 }
