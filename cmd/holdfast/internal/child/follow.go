@@ -47,18 +47,26 @@ func (s *scanner) forget(matches func(processID) bool) *snapshot {
 // If the parent is not known yet, ancestors are the checks that its own admission waits for.
 func (s *scanner) admitChildren(parent processID, ancestors []*reuseCheck) {
 	children, _ := listJobChildren(parent.pid) // after such an error, signals wait for the listing
+	last := s.lastSnapshot()
+	children = slices.DeleteFunc(children, last.has)
+	needsCheck := len(children) > 0 && !last.isOwnDescendant(parent.pid)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, pid := range children {
-		if _, known := s.last.byPID[pid]; !known && !s.admitting[pid] {
+		if !s.admitting[pid] {
 			s.admitting[pid] = true
 			checks := slices.Clone(ancestors)
-			if !s.last.isOwnDescendant(parent.pid) {
+			if needsCheck {
 				checks = append(checks, s.checkReuseLocked(parent))
 			}
 			go s.admit(pid, checks) // one per process, and it ends with the lookups
 		}
 	}
+}
+
+func (s *snapshot) has(pid int) bool {
+	_, known := s.byPID[pid]
+	return known
 }
 
 // isOwnDescendant reports whether the known parents of pid still lead to this process. It then

@@ -3,6 +3,7 @@
 package child
 
 import (
+	"bytes"
 	"encoding/gob"
 	"errors"
 	"maps"
@@ -232,35 +233,6 @@ func TestFailedReuseCheckIsRepeated(t *testing.T) {
 	}
 }
 
-// Only this process's listing stalls here. The guardian's knowledge dies with it.
-func TestJobSignalledInAStallIsFollowedWithoutTheGuardian(t *testing.T) {
-	for name, signal := range map[string]func(Process){
-		"command":  func(p Process) { p.Signal(unix.SIGTERM) },
-		"all":      func(p Process) { p.SignalAll(unix.SIGTERM) },
-		"deadline": func(p Process) { p.SetDeadline(Deadline{Term: time.Now(), Kill: time.Now().Add(time.Hour)}) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			l := newStalledListing(t)
-			var own *polledTree
-			text := `trap 'trap "" TERM; env -i sleep 100 & echo $! >&9' TERM; echo ready >&9; while :; do sleep 0.01; done`
-			s := startScriptWith(t, "exec 2>/dev/null; "+text, func(c *Command, d Deadline) (Process, error) {
-				c.Marker, c.KillAfter = newMarker(), time.Hour
-				guardian, socket, err := startGuardian(polling, c.Marker)
-				if err != nil {
-					return nil, err
-				}
-				own = guardian.(*polledTree)
-				return startGuarded(guardian, socket, c, d)
-			})
-			s.wantLine("ready")
-			l.stallAt(t, own.wake)
-			signal(s.Process)
-			worker := s.readPID()
-			harness.Poll(t, "the worker to be known", func() bool { return own.remaining()[worker] != 0 })
-		})
-	}
-}
-
 // They must be known in time for SIGSTOP. A chain of parents up to this process shows that no PID was reused.
 func TestChildrenOfAHangingDescendantAreKnownAtOnce(t *testing.T) {
 	const commandPID = parentPID - 1
@@ -310,7 +282,7 @@ func TestGuardianReportsTheProcessesThatItFindsInAStall(t *testing.T) {
 	}
 	go func() {
 		defer w.Close()
-		sendEvents(gob.NewEncoder(w), s.Process.(*watchdog))
+		sendEvents(gob.NewEncoder(w), s.Process.(*watchdog), true)
 	}()
 	known := newMembers("", listProcesses, hasEnvEntry)
 	own := &polledTree{scanner: newScanner(known), exited: make(chan Status, 1), gone: make(chan struct{})}
@@ -323,5 +295,39 @@ func TestGuardianReportsTheProcessesThatItFindsInAStall(t *testing.T) {
 	})
 	if len(g.exited) > 0 {
 		t.Error("the report counts as the command's exit")
+	}
+}
+
+func TestGuardianReportsNothingButTheExitToAnOlderRun(t *testing.T) {
+	s, job := startTracked(t, polling, `exec sleep 100`)
+	job.(*polledTree).scanner.orWalk(nil)
+	s.Signal(unix.SIGTERM)
+	var sent bytes.Buffer
+	sendEvents(gob.NewEncoder(&sent), s.Process.(*watchdog), false)
+	var first jobEvent
+	if err := gob.NewDecoder(&sent).Decode(&first); err != nil || first.Exited.Signal != unix.SIGTERM {
+		t.Errorf("the first event is %+v; error %v", first, err)
+	}
+}
+
+func TestRunAsksForTheProcessesFoundInAStall(t *testing.T) {
+	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	asked := make(chan bool, 1)
+	go func() {
+		socket := os.NewFile(uintptr(fds[1]), "parent")
+		defer socket.Close()
+		var request startRequest
+		gob.NewDecoder(socket).Decode(&request)
+		asked <- request.ReportFound
+	}()
+	guardian := &polledTree{exited: make(chan Status, 1), gone: make(chan struct{})}
+	guardian.exited <- Status{}
+	p, _ := startGuarded(guardian, os.NewFile(uintptr(fds[0]), "guardian"), &Command{}, Deadline{})
+	<-p.Gone()
+	if !<-asked {
+		t.Error("the guardian is not asked")
 	}
 }

@@ -33,7 +33,7 @@ func startGuarded(guardian tree, socket *os.File, c *Command, d Deadline) (Proce
 	}
 	in := gob.NewDecoder(socket)
 	var resp startResponse
-	if g.requests.Encode(startRequest{Command: *c, Deadline: toMonotonicDeadline(d)}) == nil {
+	if g.requests.Encode(startRequest{Command: *c, Deadline: toMonotonicDeadline(d), ReportFound: true}) == nil {
 		in.Decode(&resp) // if the guardian has died, wait reports how
 	}
 	g.pid = resp.PID
@@ -87,7 +87,6 @@ func (g *guardedProcess) wait(in *gob.Decoder, socket *os.File) {
 		}
 		if e.Overdue != 0 {
 			g.ending.Store(true)
-			g.followIfStalled()
 			g.overdueSignals <- e.Overdue
 		} else if !e.Found {
 			reported = true
@@ -109,14 +108,6 @@ func (g *guardedProcess) wait(in *gob.Decoder, socket *os.File) {
 	<-g.guardian.Gone()
 }
 
-// followIfStalled has this process prepare for a signal as the guardian does, so that in a stall it
-// follows the job's cleanup too, and can take over. It does not wait.
-func (g *guardedProcess) followIfStalled() {
-	if t, polled := g.guardian.(*polledTree); polled {
-		t.enqueue(signalRequest{sig: 0})
-	}
-}
-
 func (g *guardedProcess) Exited() <-chan Status              { return g.exited }
 func (g *guardedProcess) Overdue() <-chan syscall.Signal     { return g.overdueSignals }
 func (g *guardedProcess) Gone() <-chan struct{}              { return g.gone }
@@ -132,7 +123,6 @@ func (g *guardedProcess) SetDeadline(d Deadline) {
 
 func (g *guardedProcess) SignalAll(sig syscall.Signal) {
 	g.ending.Store(true)
-	g.followIfStalled()
 	g.requests.Encode(controlRequest{Signal: sig, All: true})
 }
 
@@ -142,7 +132,6 @@ func (g *guardedProcess) Detach() {
 }
 
 func (g *guardedProcess) Signal(sig syscall.Signal) error {
-	g.followIfStalled()
 	g.requests.Encode(controlRequest{Signal: sig})
 	return ignoreESRCH(unix.Kill(g.pid, 0)) // fails if the command has switched to another user
 }

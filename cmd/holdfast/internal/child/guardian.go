@@ -26,6 +26,10 @@ const guardianEnv = "_HOLDFAST_GUARDIAN"
 type startRequest struct {
 	Command  Command
 	Deadline monotonicDeadline
+
+	// ReportFound asks for events with Found. The program may be upgraded while run waits for its
+	// lock, and an older run would take such an event for the command's exit.
+	ReportFound bool
 }
 
 type startResponse struct {
@@ -93,14 +97,14 @@ func serveGuardian(socket *os.File) {
 	out.Encode(startResponse{PID: t.commandPID()})
 	go serveControlRequests(in, w, start.Command.DeathSignal)
 	go serveDelegatedSignals(delegated, how.carriers, t)
-	sendEvents(out, w)
+	sendEvents(out, w, start.ReportFound)
 }
 
 // sendEvents reports events to the parent. It returns when the job is gone and all events are sent.
-func sendEvents(out *gob.Encoder, w *watchdog) {
+func sendEvents(out *gob.Encoder, w *watchdog, reportFound bool) {
 	var found <-chan struct{}
 	t, polled := w.job.(*polledTree)
-	if polled {
+	if polled && reportFound {
 		found = t.scanner.found
 	}
 	for !isClosed(w.Gone()) || len(w.Overdue())+len(w.Exited()) > 0 {
