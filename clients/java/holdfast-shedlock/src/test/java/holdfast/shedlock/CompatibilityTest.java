@@ -13,16 +13,24 @@ import holdfast.Holdfast;
 import holdfast.testing.Cluster;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.ScheduledFuture;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
 import net.javacrumbs.shedlock.core.ClockProvider;
 import net.javacrumbs.shedlock.core.DefaultLockingTaskExecutor;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.LockProvider;
 import net.javacrumbs.shedlock.core.SimpleLock;
+import net.javacrumbs.shedlock.support.KeepAliveLockProvider;
 import net.javacrumbs.shedlock.support.LockException;
+import net.javacrumbs.shedlock.util.TrackingLockProviderWrapper;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 
 /** The POM runs these tests with each major version of ShedLock. */
 class CompatibilityTest {
@@ -128,6 +136,40 @@ class CompatibilityTest {
             assertFalse(isFree("closing"));
             lock.extend(ofMinutes(10), ZERO).orElseThrow().unlock();
             assertTrue(isFree("closing"));
+        }
+    }
+
+    @Test
+    @Timeout(60)
+    void keepAliveRenewsThroughAWrapperAfterTheLimitOfAShutdown() {
+        List<Runnable> renewals = new ArrayList<>();
+        ScheduledThreadPoolExecutor timer = new ScheduledThreadPoolExecutor(1) {
+            @Override
+            public ScheduledFuture<?> scheduleAtFixedRate(Runnable renewal, long delay, long period, TimeUnit unit) {
+                renewals.add(renewal);
+                return super.scheduleAtFixedRate(renewal, delay, period, unit);
+            }
+        };
+        timer.setRemoveOnCancelPolicy(true);
+        try (Holdfast stopping = cluster.builder().build()) {
+            LockProvider wrapper = new TrackingLockProviderWrapper(new HoldfastLockProvider(stopping, "jobs/"));
+            SimpleLock kept = new KeepAliveLockProvider(wrapper::lock, timer).lock(config("kept", ofMinutes(10))).orElseThrow();
+            Optional<SimpleLock> byHand = wrapper.lock(config("by-hand", ofMinutes(10)));
+            stopping.stopWorkAfter(ZERO);
+            SimpleLock stopped;
+            do {
+                stopped = byHand.orElseThrow();
+                byHand = stopped.extend(ofMinutes(10), ZERO);
+            } while (byHand.isPresent() && !Thread.currentThread().isInterrupted());
+            stopped.unlock();
+
+            renewals.get(0).run(); // on the thread that took the lock
+            int scheduled = timer.getQueue().size();
+            kept.unlock();
+            assertEquals(1, scheduled, "a refused extension cancels the renewal");
+            assertTrue(isFree("kept"));
+        } finally {
+            timer.shutdown();
         }
     }
 
