@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/gob"
 	"errors"
+	"io"
 	"maps"
 	"os"
 	"slices"
@@ -296,6 +297,36 @@ func TestGuardianReportsTheProcessesThatItFindsInAStall(t *testing.T) {
 	if len(g.exited) > 0 {
 		t.Error("the report counts as the command's exit")
 	}
+}
+
+// A suspended parent reads nothing, so the first report blocks while the guardian follows the job.
+func TestGuardianReportsFollowedProcessesOnceItsParentReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := followHangingParent(t)
+		job := &polledTree{scanner: h.scanner, gone: make(chan struct{})}
+		r, w := io.Pipe()
+		go func() {
+			defer w.Close()
+			sendEvents(gob.NewEncoder(w), &watchdog{job: job}, true)
+		}()
+		h.resume(t, parentPID)
+		h.start(childPID, parentPID, 2)
+		h.start(grandchildPID, childPID, 3)
+		h.wantKnown(t, parentPID, childPID, grandchildPID)
+
+		time.AfterFunc(time.Second, func() { close(job.gone) })
+		var last jobEvent
+		for in := gob.NewDecoder(r); ; {
+			var e jobEvent
+			if in.Decode(&e) != nil {
+				break
+			}
+			last = e
+		}
+		if want := map[int]int64{parentPID: 1, childPID: 2, grandchildPID: 3}; !last.Found || !maps.Equal(last.Remaining, want) {
+			t.Errorf("the last event is %+v, want a report of %v", last, want)
+		}
+	})
 }
 
 func TestGuardianReportsNothingButTheExitToAnOlderRun(t *testing.T) {
