@@ -77,6 +77,7 @@ func (g *guardedProcess) wait(in *gob.Decoder, socket *os.File) {
 	defer socket.Close()
 	t, polled := g.guardian.(*polledTree)
 	reported := false
+	var found map[int]int64 // the guardian's last report from a stall
 	for {
 		var e jobEvent
 		if in.Decode(&e) != nil {
@@ -85,10 +86,12 @@ func (g *guardedProcess) wait(in *gob.Decoder, socket *os.File) {
 		if len(e.Remaining) > 0 {
 			t.scanner.members.adopt(e.Remaining) // the guardian polls at other times, so it may know more
 		}
-		if e.Overdue != 0 {
+		if e.Found {
+			found = e.Remaining
+		} else if e.Overdue != 0 {
 			g.ending.Store(true)
 			g.overdueSignals <- e.Overdue
-		} else if !e.Found {
+		} else {
 			reported = true
 			g.exited <- e.Exited
 		}
@@ -97,6 +100,9 @@ func (g *guardedProcess) wait(in *gob.Decoder, socket *os.File) {
 	// This process tracks the job too. It takes over if the guardian has died or, with polling, has
 	// missed a process of a job that it ended.
 	if status != (Status{}) || (polled && g.ending.Load()) {
+		if len(found) > 0 {
+			t.scanner.addReported(found) // the listing may still stall
+		}
 		g.guardian.SignalAll(unix.SIGKILL)
 	}
 	if !reported {

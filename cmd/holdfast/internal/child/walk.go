@@ -76,3 +76,18 @@ func (s *scanner) remember(old, found *snapshot) {
 	default:
 	}
 }
+
+// addReported adds processes to the last snapshot, which then counts as old, so that each PID is
+// checked for reuse before a signal.
+func (s *scanner) addReported(started map[int]int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := map[int]listedProcess{}
+	maps.Copy(all, s.last.byPID)
+	for pid, at := range started {
+		if all[pid].started < at {
+			all[pid] = listedProcess{processID: processID{pid, at}}
+		}
+	}
+	s.last, s.walkedAt = (&snapshot{}).with(all, s.last.isGuardian), time.Now()
+}
