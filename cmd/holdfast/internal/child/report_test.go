@@ -141,3 +141,43 @@ func TestReportedPIDsAreCheckedForReuse(t *testing.T) {
 		t.Errorf("the snapshot from %v has %v", last.listedAt, last.byPID)
 	}
 }
+
+// The first report lacks the orphan, and the command's exit follows the last one.
+func TestTakeoverInAStallFirstStopsTheProcessesOfTheLastReport(t *testing.T) {
+	orphan, orphanJob := startTracked(t, polling, `exec sleep 100`)
+	var events bytes.Buffer
+	out := gob.NewEncoder(&events)
+	out.Encode(jobEvent{Found: true, Remaining: map[int]int64{parentPID: 1}})
+	out.Encode(jobEvent{Found: true, Remaining: orphanJob.(*polledTree).remaining()})
+	out.Encode(jobEvent{Exited: Status{Signal: unix.SIGTERM}})
+
+	_, guardian, _, l := startStalled(t, `sleep 100 & echo $! >&9; wait`)
+	guardian.killMargin = time.Hour
+	g := &guardedProcess{guardian: guardian, exited: make(chan Status, 1), gone: make(chan struct{})}
+	unix.Kill(guardian.pid, unix.SIGKILL)
+	go g.wait(gob.NewDecoder(&events), nil)
+	harness.Poll(t, "the orphan to stop", func() bool { return statOf(orphanJob.commandPID()).State == "T" })
+	l.resume()
+	if status := orphan.awaitStatus(); status.Signal != unix.SIGKILL {
+		t.Errorf("the orphan ended with %+v", status)
+	}
+	<-g.Gone()
+}
+
+// The listing shows an earlier process with the reported PID.
+func TestReportReplacesAnEarlierProcessWithItsPID(t *testing.T) {
+	s := newScanner(&members{byPID: map[int]listedProcess{childPID: {processID{childPID, 2}, parentPID}}})
+	s.addReported(map[int]int64{childPID: 3})
+	if started := s.lastSnapshot().startTimes()[childPID]; started != 3 {
+		t.Errorf("the snapshot has the process with start time %d, want 3", started)
+	}
+}
+
+func TestListingFromBeforeTheReportKeepsTheReportedProcesses(t *testing.T) {
+	s := newScanner(&members{listedAt: time.Now().Add(-time.Second)})
+	s.addReported(map[int]int64{childPID: 2})
+	s.publish()
+	if !s.lastSnapshot().has(childPID) {
+		t.Error("the reported process is forgotten")
+	}
+}
