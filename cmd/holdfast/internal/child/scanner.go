@@ -29,7 +29,7 @@ type scanner struct {
 
 	mu        sync.Mutex // guards the fields below
 	last      *snapshot
-	walkedAt  time.Time                 // when remember last changed it
+	walkedAt  time.Time                 // when processes were last added without a listing
 	admitting map[int]bool              // the PIDs that admit is deciding on
 	checks    map[processID]*reuseCheck // those in progress
 	stalled   bool                      // a caller has stopped waiting, and no scan has ended since
