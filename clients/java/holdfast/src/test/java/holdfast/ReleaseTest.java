@@ -134,8 +134,11 @@ class ReleaseTest extends ServerTestBase {
         Grant grant = client.acquire(key, LONG.ticket("fedcba9876543210".getBytes(UTF_8)));
         relay.drop(key, Integer.MAX_VALUE);
         assertThrows(ReleaseFailedException.class, grant::close);
+        relay.down(); // or it could still pass on a release that it has not read yet
         relay.drop(key, 0);
+        relay.up();
         client.awaitReady(ofSeconds(30));
+        assertEquals(1, client.holders(key).total());
         assertThrows(ReleaseFailedException.class, () -> grant.releaseAfter(ofSeconds(300)));
     }
 
