@@ -61,8 +61,8 @@
 // repeated on another and gets the same grant or queue position. [ErrNoActive] is
 // returned after 10 s in which nodes respond but none is active, or once every
 // address has failed, though not within 5.5 s of losing the active node. It is also
-// returned if the connection drops right after each of several attempts: as many as
-// there are addresses, and at least two. [WaitThroughOutages] disables these limits,
+// returned if, after a drop, each new connection drops right after the attempt: as many
+// as there are addresses, and at least two. [WaitThroughOutages] disables these limits,
 // as does [WithPatience] for an acquire without a deadline or a wait.
 //
 // The end of a context cancels an acquire. A grant that was already in flight is

@@ -18,7 +18,8 @@ type retry struct {
 	backoff             backoff
 	searchingSince      instant // start of the search for an active node; 0 = not searching
 	restartedAt         instant // when the search was restarted (see stallThreshold); 0 = never
-	drops               int     // tries whose connection ended before the response
+	drops               int     // tries whose connection ended before the response; see handleDrop
+	droppedAt           instant // when the last of them was counted
 	timeouts            int     // tries that timed out
 	dialFailuresAtStart uint64  // Client.dialFailures when this retry began
 }
@@ -104,7 +105,7 @@ func (c *Client) prepareRetry(t *retry, res *result, sent instant) error {
 	case err != nil || next == 0:
 		return err
 	case res.err == errDropped && !res.conn.endedForNewToken() && !res.conn.endedForSuccessor():
-		return c.handleDrop(t)
+		return c.handleDrop(t, res.conn)
 	case res.err == errLate:
 		t.timeouts++
 	}
@@ -197,12 +198,15 @@ func (c *Client) backOff(t *retry) error {
 	return nil
 }
 
-// handleDrop counts a try that was lost with its connection, and fails once there are as many as
-// configured connections. Connections to one node often end together, so it delays the next try to
-// avoid one whose end has not been noticed yet.
-func (c *Client) handleDrop(t *retry) error {
-	t.drops++
-	if (!t.neverGiveUp && t.drops >= c.numConfigured) || (c.pickConn() != nil && !c.sleep(t, nil, delayAfterDrop)) {
+// handleDrop counts a try that was lost with n, and fails in a crash loop: once there are more drops
+// than configured connections. One crash ends all connections to a node, but not at the same time. So
+// those that were open at a drop do not count again, and the next try is delayed to avoid them.
+func (c *Client) handleDrop(t *retry, n *conn) error {
+	if n.openedAt >= t.droppedAt {
+		t.drops++
+		t.droppedAt = c.clock.now()
+	}
+	if (!t.neverGiveUp && t.drops > c.numConfigured) || (c.pickConn() != nil && !c.sleep(t, nil, delayAfterDrop)) {
 		return c.noActiveErr()
 	}
 	return nil

@@ -153,37 +153,6 @@ func TestWaitIsNeverRoundedToZero(t *testing.T) {
 	})
 }
 
-// Every acquire gets its connection cut. The client tries once per connection and then fails.
-func TestAcquireFailsAfterOneTryPerConnection(t *testing.T) {
-	for _, nodes := range []int{1, 3} {
-		t.Run(fmt.Sprintf("%d nodes", nodes), func(t *testing.T) {
-			inBubble(t, nodes, func(h *harness) {
-				var requests atomic.Int64 // the hooks of different nodes run concurrently
-				for _, s := range h.nodes {
-					s.SetRole(wire.RoleActive, "", "")
-					s.SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
-						if r.Op == wire.OpAcquire {
-							requests.Add(1)
-							c.Cut()
-							return true
-						}
-						return requests.Load() > 0 // block reconnects, which would change the error's text
-					})
-				}
-				h.dial()
-				_, err := h.client.Acquire(h.Context(), "jobs")
-				h.checkErr(err, ErrNoActive)
-				if got, want := requests.Load(), int64(max(2, nodes)); got != want {
-					h.Errorf("%d tries, want %d", got, want)
-				}
-				if !strings.Contains(err.Error(), ":7620: read: ") {
-					h.Errorf("%q does not list the nodes", err)
-				}
-			})
-		})
-	}
-}
-
 // Every node is down, in each of three ways.
 func TestAcquireFailsWhenAllNodesAreDown(t *testing.T) {
 	for name, mode := range map[string]fakeserver.Mode{

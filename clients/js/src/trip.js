@@ -85,7 +85,8 @@ export class Trip {
 
   #pauses = new Pauses();
   #since = Infinity; // since when no node has served, in running time
-  #drops = 0; // connections that were lost with the request
+  #drops = 0; // connections that were lost with the request; see #dropped
+  #droppedAt = -Infinity; // when the last of them was counted
   #late = 0; // requests that were not answered in time
   #failuresBefore; // Roster.failures when they began to count
 
@@ -254,15 +255,20 @@ export class Trip {
   }
 
   /**
-   * Counts a connection that was lost with the request; it is over once as many were as are registered. Connections to one
-   * node often end together: the next try comes a moment later, so as not to be wasted on one that is about to end.
+   * Counts a connection that was lost with the request, and fails in a crash loop: once there are more drops than configured
+   * connections. One crash ends all connections to a node, but not at the same time. So those that were open at a drop do not
+   * count again, and the next try is delayed to avoid them.
    *
+   * @param {Connection} connection
    * @param {number} sent
    */
-  async #dropped(sent) {
+  async #dropped(connection, sent) {
     this.#forgive(sent, STEADY_DROPPED_MS);
-    this.#drops++;
-    if (!this.patient && this.#drops >= this.#core.roster.configured) throw this.noActive();
+    if (connection.opened >= this.#droppedAt) {
+      this.#drops++;
+      this.#droppedAt = now();
+    }
+    if (!this.patient && this.#drops > this.#core.roster.configured) throw this.noActive();
     if (this.#core.roster.pick()) await this.#sleep(DROP_PAUSE_MS);
   }
 
@@ -276,6 +282,7 @@ export class Trip {
     if (now() - sent < longMs) return;
     this.#pauses = new Pauses();
     this.#drops = 0;
+    this.#droppedAt = -Infinity;
     this.#since = Infinity;
     this.#failuresBefore = this.#core.roster.failures;
   }
@@ -311,7 +318,7 @@ export class Trip {
       this.#forgive(sent, STEADY_DROPPED_MS);
       await this.#sleep(DROP_PAUSE_MS); // it does not count as a failure
     } else if (!reply) {
-      await this.#dropped(sent);
+      await this.#dropped(connection, sent);
     } else if (reply.replaced) {
       this.#forgive(sent, STEADY_MOVED_MS);
     } else if (reply.status === "M") {

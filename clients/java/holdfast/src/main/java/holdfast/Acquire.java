@@ -22,7 +22,8 @@ final class Acquire extends Call<Grant> {
     private final Spec spec;
     private final long began;
     private final long deadline;
-    private int quickDrops;
+    private int drops;
+    private long droppedAt; // when the last of them was counted
     private @Nullable Postponed postponed;
     private @Nullable Runnable delivery; // of the grant that has arrived
 
@@ -232,11 +233,18 @@ final class Acquire extends Call<Grant> {
         return new NotAcquiredException(name() + ": " + reason);
     }
 
+    /** Gives up in a crash loop. One crash ends all connections to a node, so those that were open at a drop do not count again. */
     @Override
     public void onDrop(Request dropped) {
-        boolean quick = dropped.connection().opened > began && core.loop.now() - dropped.sent() < CRASH_LOOP;
-        quickDrops = quick ? quickDrops + 1 : 0;
-        if (quickDrops >= core.pool.endpoints.size() && !isPatient()) {
+        long now = core.loop.now();
+        if (now - dropped.sent() >= CRASH_LOOP) { // it was being served
+            drops = 0;
+        }
+        if (drops == 0 || dropped.connection().opened >= droppedAt) {
+            drops++;
+            droppedAt = now;
+        }
+        if (drops > core.pool.endpoints.size() && !isPatient()) {
             request = null;
             uncertain = true;
             giveUp();

@@ -1,0 +1,27 @@
+// When dropped connections make an acquire give up.
+
+import assert from "node:assert/strict";
+import { simulated } from "./simulated.js";
+
+for (const waitedMs of [1, 60_000]) {
+  // The connections of a crashed node end one after the other, so the repeat is lost too. The acquire survives that, and
+  // another drop.
+  simulated(`one crash after ${waitedMs} ms counts as one drop`, {}, async (client, node) => {
+    const delays = [waitedMs, 100, 100];
+    node.intercept("A", ({ link }) => setTimeout(() => link.destroy(), delays.shift()), delays.length);
+    assert.ok((await client.acquire("jobs")).held);
+  });
+}
+
+simulated("an acquire gives up in a crash loop", {}, async (client, node) => {
+  node.intercept("A", () => node.links.forEach((link) => link.destroy()), 100);
+  await assert.rejects(client.acquire("jobs"), { code: "NO_ACTIVE" });
+  assert.equal(node.requests("A").length, 3);
+});
+
+simulated("an acquire gives up if the connections end in turn", { reconnectMs: 10 }, async (client, node) => {
+  node.intercept("A", ({ link }) => setTimeout(() => link.destroy(), 100), 100);
+  const began = performance.now();
+  await assert.rejects(client.acquire("jobs"), { code: "NO_ACTIVE" });
+  assert.ok(performance.now() - began < 700);
+});

@@ -1,0 +1,43 @@
+"""When dropped connections make an acquire give up."""
+
+from __future__ import annotations
+
+import asyncio
+
+import holdfast
+from simulated import Request, SimulatedTest
+
+
+def cut_after(request: Request, seconds: float) -> None:
+    asyncio.get_running_loop().call_later(seconds, request.link.cut)
+
+
+class DropsTest(SimulatedTest):
+    async def test_one_crash_counts_as_one_drop(self) -> None:
+        """The connections of a crashed node end one after the other, so each repeat is lost too. The acquire survives
+        that, and another drop."""
+        for addresses, waited in ("a", 0.001), ("a", 60), ("abc", 0.001), ("abc", 60):
+            with self.subTest(addresses=addresses, waited=waited):
+                client, node = await self.connect(addresses=list(addresses))
+                delays = [waited] + [0.1] * len(node.links)
+                node.intercept("A", lambda request, delays=delays: cut_after(request, delays.pop(0)), times=len(delays))
+                lock = client.lock("jobs")
+                await lock.acquire()
+                self.assertTrue(lock.held)
+
+    async def test_acquire_gives_up_in_a_crash_loop(self) -> None:
+        for addresses, tries in ("a", 3), ("abc", 4):
+            with self.subTest(addresses=addresses):
+                client, node = await self.connect(addresses=list(addresses))
+                node.intercept("A", lambda _, node=node: node.cut_all(), times=100)
+                with self.assertRaises(holdfast.NoActiveError):
+                    await client.lock("jobs").acquire()
+                self.assertEqual(len(node.requests("A")), tries)
+
+    async def test_acquire_gives_up_if_connections_end_in_turn(self) -> None:
+        client, node = await self.connect(reconnect=0.01)
+        node.intercept("A", lambda request: cut_after(request, 0.1), times=100)
+        began = self.now
+        with self.assertRaises(holdfast.NoActiveError):
+            await client.lock("jobs").acquire()
+        self.assertLess(self.now - began, 0.7)
