@@ -204,7 +204,7 @@ for (const replacements of [1, 2]) {
 
 for (const [name, scenario] of Object.entries({
   async "a failed acquire"(client, node) {
-    node.intercept("A", (request) => request.link.destroy(), 2);
+    node.intercept("A", () => node.links.forEach((link) => link.destroy()), 3);
     await assert.rejects(client.tryAcquire("jobs", { ticket }), { code: "NO_ACTIVE" });
   },
   async "the longest hold"(client) {

@@ -47,7 +47,7 @@ class CallersTicket(SimulatedTest):
 
     async def test_failed_acquire(self) -> None:
         client, node = await self.connect()
-        node.intercept("A", lambda request: request.link.cut(), times=2)
+        node.intercept("A", lambda _: node.cut_all(), times=3)
         with self.assertRaises(holdfast.NoActiveError):
             await client.lock("jobs", ticket=TICKET).acquire(wait=0)
         await self.assert_left_alone(node)
