@@ -93,3 +93,52 @@ func TestAcquireGivesUpIfConnectionsEndInTurn(t *testing.T) {
 		h.checkElapsed(began, 300*time.Millisecond, 400*time.Millisecond)
 	})
 }
+
+// Each crash ends both connections, one after the other. The second counts as one drop too.
+func TestEachCrashCountsAsOneDrop(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial(WithReconnect(10 * time.Millisecond))
+		other := h.table().Take("jobs", time.Hour)
+		waiting := h.startAcquire(context.Background(), "jobs")
+		for range 2 {
+			h.net.SetMode("n1:7620", fakeserver.Refusing)
+			for range 2 {
+				time.Sleep(100 * time.Millisecond)
+				requests := h.nodes[0].Requests(wire.OpAcquire)
+				h.nodes[0].Conns()[requests[len(requests)-1].Conn].Cut()
+			}
+			h.net.SetMode("n1:7620", fakeserver.Serving)
+			time.Sleep(50 * time.Millisecond) // both connections are open again
+		}
+		h.table().End(other, "released")
+		got := <-waiting
+		if got.err != nil {
+			h.Fatal(got.err)
+		}
+		h.release(got.lock)
+	})
+}
+
+// The welcome is slow, so each try uses a connection that was open at the previous drop. Every
+// second one was opened after the last drop that counted.
+func TestAcquireGivesUpIfConnectionsOverlap(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial(WithReconnect(10 * time.Millisecond))
+		h.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
+			switch r.Op {
+			case wire.OpHello:
+				hello := *r
+				time.AfterFunc(50*time.Millisecond, func() { c.Answer(&hello) })
+			case wire.OpAcquire:
+				time.AfterFunc(100*time.Millisecond, c.Cut)
+			default:
+				return false
+			}
+			return true
+		})
+		began := time.Now()
+		_, err := h.client.Acquire(h.Context(), "jobs", WithWait(time.Minute))
+		h.checkErr(err, ErrNoActive)
+		h.checkElapsed(began, 550*time.Millisecond, 100*time.Millisecond)
+	})
+}

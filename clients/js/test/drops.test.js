@@ -25,3 +25,29 @@ simulated("an acquire gives up if the connections end in turn", { reconnectMs: 1
   await assert.rejects(client.acquire("jobs"), { code: "NO_ACTIVE" });
   assert.ok(performance.now() - began < 700);
 });
+
+// The welcome is slow, so each try uses a connection that was open at the previous drop. Every second one was opened after
+// the last drop that counted.
+simulated("an acquire gives up if the connections overlap", { reconnectMs: 10 }, async (client, node) => {
+  node.hook = (request) => {
+    if (request.op === "H") return setTimeout(() => node.answer(request), 50);
+    return request.op === "A" && node.requests("A").length < 20 && setTimeout(() => request.link.destroy(), 100);
+  };
+  await assert.rejects(client.acquire("jobs"), { code: "NO_ACTIVE" });
+  assert.equal(node.requests("A").length, 5);
+});
+
+// Each crash ends both connections, one after the other, and the node is back only after that.
+simulated("each crash counts as one drop", { reconnectMs: 10 }, async (client, node) => {
+  const hellos = [];
+  const cut = (link, last) => {
+    link.destroy();
+    if (last) setTimeout(() => hellos.splice(0).forEach((hello) => node.answer(hello)), 50);
+  };
+  node.hook = (request) => {
+    if (request.op === "H") return hellos.push(request);
+    const tries = node.requests("A").length;
+    return request.op === "A" && tries <= 4 && setTimeout(() => cut(request.link, tries % 2 === 0), 100);
+  };
+  assert.ok((await client.acquire("jobs")).held);
+});

@@ -41,3 +41,46 @@ class DropsTest(SimulatedTest):
         with self.assertRaises(holdfast.NoActiveError):
             await client.lock("jobs").acquire()
         self.assertLess(self.now - began, 0.7)
+
+    async def test_acquire_gives_up_if_connections_overlap(self) -> None:
+        """The welcome is slow, so each try uses a connection that was open at the previous drop. Every second one was
+        opened after the last drop that counted."""
+        client, node = await self.connect(reconnect=0.01)
+
+        def hook(request: Request) -> bool:
+            if request.op == "H":
+                asyncio.get_running_loop().call_later(0.05, node.answer, request)
+            elif request.op == "A" and len(node.requests("A")) < 20:
+                cut_after(request, 0.1)
+            else:
+                return False
+            return True
+
+        node.hook = hook
+        with self.assertRaises(holdfast.NoActiveError):
+            await client.lock("jobs").acquire()
+        self.assertEqual(len(node.requests("A")), 5)
+
+    async def test_each_crash_counts_as_one_drop(self) -> None:
+        """Each crash ends both connections, one after the other, and the node is back only after that."""
+        client, node = await self.connect(reconnect=0.01)
+        hellos: list[Request] = []
+
+        def restart() -> None:
+            while hellos:
+                node.answer(hellos.pop())
+
+        def hook(request: Request) -> bool:
+            tries = len(node.requests("A"))
+            if request.op == "H":
+                hellos.append(request)
+            elif request.op == "A" and tries <= 4:
+                cut_after(request, 0.1)
+                if tries % 2 == 0:
+                    asyncio.get_running_loop().call_later(0.15, restart)
+            else:
+                return False
+            return True
+
+        node.hook = hook
+        self.assertTrue(await client.lock("jobs").acquire())
