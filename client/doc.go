@@ -62,8 +62,9 @@
 // returned after 10 s in which nodes respond but none is active, or once every
 // address has failed, though not within 5.5 s of losing the active node. It is also
 // returned if, after a drop, each new connection drops right after the attempt: as many
-// as there are addresses, and at least two. [WaitThroughOutages] disables these limits,
-// as does [WithPatience] for an acquire without a deadline or a wait.
+// as there are addresses, and at least two. Connections that were open at the same time
+// count as one. [WaitThroughOutages] disables these limits, as does [WithPatience] for
+// an acquire without a deadline or a wait.
 //
 // The end of a context cancels an acquire. A grant that was already in flight is
 // released, so a call that returns an error leaves no lock behind; [WithTicket] is the
