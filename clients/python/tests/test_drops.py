@@ -5,11 +5,20 @@ from __future__ import annotations
 import asyncio
 
 import holdfast
-from simulated import Request, SimulatedTest
+from simulated import Request, SimulatedNode, SimulatedTest
 
 
 def cut_after(request: Request, seconds: float) -> None:
     asyncio.get_running_loop().call_later(seconds, request.link.cut)
+
+
+def cut_acquires(node: SimulatedNode, delays: list[float]) -> None:
+    """Cuts the connections of the next acquires, each after its delay."""
+    node.intercept("A", lambda request: cut_after(request, delays.pop(0)), times=len(delays))
+
+
+def crash_at_each_acquire(node: SimulatedNode) -> None:
+    node.intercept("A", lambda _: node.cut_all(), times=100)
 
 
 class DropsTest(SimulatedTest):
@@ -19,8 +28,7 @@ class DropsTest(SimulatedTest):
         for addresses, waited in ("a", 0.001), ("a", 60), ("abc", 0.001), ("abc", 60):
             with self.subTest(addresses=addresses, waited=waited):
                 client, node = await self.connect(addresses=list(addresses))
-                delays = [waited] + [0.1] * len(node.links)
-                node.intercept("A", lambda request, delays=delays: cut_after(request, delays.pop(0)), times=len(delays))
+                cut_acquires(node, [waited] + [0.1] * len(node.links))
                 lock = client.lock("jobs")
                 await lock.acquire()
                 self.assertTrue(lock.held)
@@ -29,14 +37,14 @@ class DropsTest(SimulatedTest):
         for addresses, tries in ("a", 3), ("abc", 4):
             with self.subTest(addresses=addresses):
                 client, node = await self.connect(addresses=list(addresses))
-                node.intercept("A", lambda _, node=node: node.cut_all(), times=100)
+                crash_at_each_acquire(node)
                 with self.assertRaises(holdfast.NoActiveError):
                     await client.lock("jobs").acquire()
                 self.assertEqual(len(node.requests("A")), tries)
 
     async def test_acquire_gives_up_if_connections_end_in_turn(self) -> None:
         client, node = await self.connect(reconnect=0.01)
-        node.intercept("A", lambda request: cut_after(request, 0.1), times=100)
+        cut_acquires(node, [0.1] * 100)
         began = self.now
         with self.assertRaises(holdfast.NoActiveError):
             await client.lock("jobs").acquire()
