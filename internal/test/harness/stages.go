@@ -9,14 +9,30 @@ import (
 
 // Attributes by which a test tells internal/test/testrun that it belongs to another stage too.
 const (
-	SlowAttr  = "slow"  // it was skipped only because of -short
+	SlowAttr  = "slow"  // it was skipped only because it belongs to a later tier
 	TimedAttr = "timed" // it has limits on wall-clock time
 )
 
 // AloneEnv is set to 1 when nothing else runs on the machine, which enables AtMost.
 const AloneEnv = "TEST_ALONE"
 
-// Slow leaves the test to "make test-all".
+// GateEnv is set to 1 by the gate, which checks each behaviour once and leaves the combinations to the full tier.
+const GateEnv = "TEST_GATE"
+
+// InGate reports whether the gate runs the test.
+func InGate() bool { return os.Getenv(GateEnv) == "1" }
+
+// FullTier leaves the test to "make test-all".
+func FullTier(t testing.TB) {
+	t.Helper()
+	Slow(t)
+	if InGate() {
+		t.Attr(SlowAttr, "true")
+		t.Skip("left out by the gate")
+	}
+}
+
+// Slow keeps the test out of "make test".
 func Slow(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
@@ -25,8 +41,8 @@ func Slow(t testing.TB) {
 	}
 }
 
-// Need is for a test that runs programs which a base system lacks. It leaves the test to
-// "make test-all", and skips it if one of them is missing.
+// Need is for a test that runs programs which a base system lacks. It keeps the test out of
+// "make test", and skips it if one of them is missing.
 func Need(t testing.TB, programs ...string) {
 	t.Helper()
 	Slow(t)
