@@ -83,7 +83,7 @@ func testSuite(ordinary []string, system string) []phase {
 		{{{name: "build", shell: "go list -test -export ./... >/dev/null"}}},
 		{
 			{{name: "format", shell: "make -s format"}, {name: "vet", shell: "go vet ./..."}},
-			{{name: "core", packages: strings.Join(core, " ")}},
+			{{name: "core", flags: "-short", packages: strings.Join(core, " ")}},
 		},
 		{{
 			{name: "unit", flags: "-short -p 4 -parallel 4", packages: strings.Join(ordinary, " ")},
@@ -100,6 +100,7 @@ func restSuite(ordinary []string) []phase {
 	return []phase{
 		{{
 			{name: "setup", shell: "tools/setup.sh"},
+			{name: "models", packages: strings.Join(core, " ")},
 			{name: "build-race", shell: "go list -race -test -export ./... >/dev/null"},
 			{name: "tools", shell: "make -s tools"},
 			{name: "build-wine", shell: "GOOS=windows GOARCH=amd64 CGO_ENABLED=0 go list -export ./cmd/server ./cmd/holdfast >/dev/null"},
