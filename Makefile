@@ -96,18 +96,18 @@ pictures: ## retake the pictures in docs/images; needs Chromium
 .PHONY: check
 check: format vet cross lint workflows generated tidy todo vulnerabilities ## formatting, vet, linters, generated files, go.mod
 
-# internal/test/testrun/plan.go lists the stages of both suites.
+# internal/test/testrun lists the stages of the three tiers. STAGES chooses among them.
 .PHONY: test
 test: ## the tests to run before a commit; needs only Go
 	@$(TESTRUN) test
 
-.PHONY: test-all
-test-all: ## all that CI runs; as root it installs what it needs
-	@$(TESTRUN) test rest
+.PHONY: test-gate
+test-gate: ## what CI runs after make test; STAGES chooses stages
+	@$(TESTRUN) gate $(STAGES)
 
-.PHONY: test-rest
-test-rest:
-	@$(TESTRUN) rest
+.PHONY: test-all
+test-all: ## every test, as before a release; also STAGES
+	@$(TESTRUN) all $(STAGES)
 
 .PHONY: test-release
 test-release: export TEST_REGISTRIES_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/holdfast/registries
@@ -186,7 +186,7 @@ soak: TEST_SEED := $(shell echo $$((RANDOM << 15 | RANDOM | 1 << 30)))
 soak: export TEST_RUNTIMES := all
 soak: setup ## every test and the long runs, with a fresh seed; hours
 	@echo 'to run with the same seed: make soak TEST_SEED=$(TEST_SEED)'
-	$(TESTRUN) test
+	$(TESTRUN) all
 	MODEL_STEPS=10000000 go test ./internal/locks -run '^TestModel$$' -count=1 -v -timeout 2h
 	go test ./internal/locks -tags faults -run 'TestFaults|TestHarmless' -count=1 -v -timeout 2h
 	go test ./cmd/holdfast/internal/supervise -tags faults -run '^TestFaults$$' -count=1 -v -timeout 1h
@@ -195,7 +195,6 @@ soak: setup ## every test and the long runs, with a fresh seed; hours
 	go test ./internal/test/belief -run '^TestBeliefs$$' -from $(TEST_SEED) -for 1h -keep-going -count=1 -v -timeout 2h
 	go test ./internal/test/e2e/cluster -run '^TestOneHolderThroughRelays$$' -relay-for 10m -count=1 -v -timeout 1h
 	go test ./internal/test/belief ./internal/test/e2e/cluster -tags faults -run '^Test(Relay|Linear)?Faults$$' -count=1 -v -timeout 2h
-	go test -race ./internal/test/e2e/compat -all-mixed -parallel 6 -count=1 -timeout 1h
 	go test ./internal/test/e2e/compat -tags faults -run '^TestOversizedEntryFaults$$' -count=1 -v -timeout 30m
 	go test ./cmd/server -run '^TestKilledAgainAndAgain$$' -lives 1000 -lives-for 1h -count=1 -v -timeout 2h
 	go test ./internal/test/e2e/cluster -run '^TestGap' -rounds 50 -strict -count=1 -v -timeout 1h
@@ -208,13 +207,11 @@ soak: setup ## every test and the long runs, with a fresh seed; hours
 	go test -race ./internal/test/e2e -run '^TestSixtyFourClientsOnEightKeys$$' -stress 1m -count=1 -v
 	go test ./internal/test/e2e -run '^TestJavaRelease$$/shutdowns' -shutdowns 20 -count=1 -v -timeout 30m
 	go test ./internal/test/e2e -tags kotlin -run '^TestJavaFromKotlin$$' -count=1 -v -timeout 30m
-	$(MAKE) test-release
 	go -C deploy/check test -tags release -run '^TestDemoWithComposeV2$$' -count=1 -v
 	GOCACHE=$$(go env GOCACHE) XDG_CACHE_HOME=$(CURDIR)/bin/no-runtimes $(MAKE) generated
 	$(MAKE) test-machines TEST_SEED=$(TEST_SEED)
 	$(MAKE) test-kubernetes
 	FUZZTIME=60 tools/fuzz.sh
-	$(TESTRUN) rest
 
 .PHONY: clean
 clean: ## remove what was built
@@ -222,7 +219,7 @@ clean: ## remove what was built
 
 # The steps of check, each on its own.
 
-.PHONY: setup tools format vet cross lint workflows generated tidy todo vulnerabilities
+.PHONY: setup tools format vet cross cross-gate lint workflows generated tidy todo vulnerabilities
 setup:
 	@tools/setup.sh
 
@@ -249,16 +246,22 @@ vet:
 	go -C bench vet ./...
 	go -C bench/etcd vet ./...
 
-# Type-checks all modules for macOS, except bench, which is only for Linux, and what is released or tested for Windows.
-# vet compiles the dependencies only for their types, so those for macOS are not optimized. The tests reuse those for Windows.
-cross: UNOPTIMIZED := '-gcflags=all=-N -l -dwarf=false'
-cross:
+# vet compiles the dependencies only for their types, so they are not optimized.
+UNOPTIMIZED := '-gcflags=all=-N -l -dwarf=false'
+
+# Type-checks the packages that have files for other systems than Linux, and what is released or tested for Windows.
+cross-gate:
+	GOOS=darwin GOARCH=arm64 go vet $(UNOPTIMIZED) -tags faults \
+		$$(GOOS=linux go list -tags faults,kotlin,machines -f '{{if .IgnoredGoFiles}}{{.ImportPath}}{{end}}' ./...)
+	GOOS=windows GOARCH=amd64 go vet $(UNOPTIMIZED) ./cmd/... ./client ./wire ./internal/test/e2e/windows
+
+# Also type-checks all modules for macOS, except bench, which is only for Linux.
+cross: cross-gate
 	GOOS=darwin GOARCH=arm64 go vet $(UNOPTIMIZED) -tags faults ./...
 	for module in deploy/check internal/test/e2e/redislocks internal/web/codegen bench/etcd; do \
 		GOOS=darwin GOARCH=arm64 go -C $$module vet $(UNOPTIMIZED) ./... || exit; \
 	done
-	GOOS=windows GOARCH=amd64 go vet ./cmd/... ./client ./wire ./internal/test/e2e/windows
-	GOOS=windows GOARCH=amd64 go build ./client/... ./examples/...
+	GOOS=windows GOARCH=amd64 go build $(UNOPTIMIZED) ./client/... ./examples/...
 
 lint: setup
 	tools/lint.sh

@@ -4,11 +4,15 @@
 #   tools/runtimes.sh install   installs those that are missing, if there is micromamba
 #   tools/runtimes.sh list      prints the name of each, and its directory if it is installed
 #
-# Both leave out the runtimes of make soak, unless TEST_RUNTIMES=all.
+# Both take the runtimes of the gate and the full tier. TEST_GATE=1 leaves only the gate's, and TEST_RUNTIMES=all adds those of make soak.
 set -euo pipefail
 cd "$(dirname "$0")/runtimes"
 
 cache=${XDG_CACHE_HOME:-~/.cache}/holdfast/runtimes
+
+tiers='gate|full'
+if [[ ${TEST_RUNTIMES:-} == all ]]; then tiers+='|soak'; fi
+if [[ ${TEST_GATE:-} == 1 ]]; then tiers=gate; fi
 
 # create DIR PACKAGE... installs one runtime. An environment cannot be renamed into place, so a file marks it complete.
 create() {
@@ -53,7 +57,7 @@ pins() {
 each() {
     local row sum
     while read -ra row || ((${#row[@]})); do
-        [[ ${row[0]:-#} != '#'* && (${row[1]} == ci || ${TEST_RUNTIMES:-} == all) ]] || continue
+        [[ ${row[0]:-#} != '#'* && ${row[1]} =~ ^($tiers)$ ]] || continue
         sum=$(pins "${row[@]:2}" | cksum)
         "$1" "${row[0]}" "$cache/${row[0]}-${sum%% *}" "${row[@]:2}" </dev/null
     done <versions

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Installs what the tests need beyond Go and make, where it is missing: as root, with apt. Where it cannot, it says
-# what is missing and goes on: the tests that need it skip themselves, and make test-all lists them.
-# The pinned runtimes of the clients, and ESLint, need no root, but micromamba: see tools/runtimes.sh.
+# what is missing and goes on: the tests that need it skip themselves, and the report lists them.
+# The pinned runtimes of the clients, mypy and ESLint need no root, but micromamba: see tools/runtimes.sh.
+# With TEST_GATE=1 it installs only what the gate needs.
 set -euo pipefail
 
 needed=( # command:package
@@ -16,21 +17,22 @@ needed=( # command:package
     nginx:nginx # examples/proxy
     tinyproxy:tinyproxy-bin # the CLI is tested through it
     redis-server:redis-server # make compare, Celery's broker, and the Redis proxy is compared with it
-    valgrind:valgrind # make bench-cost
-    php:php-cli # Laravel is tested with the Redis proxy
     javac:default-jdk-headless # the Java client, and the Java libraries that are tested with the Redis proxy
     mvn:maven # builds the client and fetches the libraries
     psql:postgresql-client # the SQL of the fencing guide
     curl:curl # an example
     python3:python3 # the Python client
-    mypy:mypy # and its types
     node:nodejs # the JavaScript client
     npm:npm # its package
     tsc:node-typescript # and its types
     flake8:flake8 # tools/lint.sh
     shellcheck:shellcheck
-    systemd-analyze:systemd # the service is tested under it
     pgrep:procps
+)
+beyond_gate=(
+    valgrind:valgrind # make bench-cost
+    php:php-cli # Laravel is tested with the Redis proxy
+    systemd-analyze:systemd # the service is tested under it
     wine:wine # the programs for Windows are tested under it; it brings wine64
     qemu-x86_64:qemu-user # and holdfast run under this
     dockerd:docker.io # the image, and a cluster of containers
@@ -86,23 +88,23 @@ fi
 "$(dirname "$0")/runtimes.sh" install || echo "setup: a runtime could not be installed: what needs it is skipped" >&2
 
 missing=()
+if [[ ${TEST_GATE:-} != 1 ]]; then
+    needed+=("${beyond_gate[@]}")
+    for module in pip setuptools wheel; do # the Python package
+        /usr/bin/python3 -c "import $module" 2>/dev/null || missing+=("python3-$module")
+    done
+    /usr/bin/python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv) # for redis-py: make compare, and the tests of the Redis proxy
+    for pair in Illuminate/Cache:php-illuminate-cache Illuminate/Redis:php-illuminate-redis Predis:php-predis; do
+        [[ -d /usr/share/php/${pair%%:*} ]] || missing+=("${pair#*:}")
+    done
+    php --ri redis &>/dev/null || missing+=(php-redis)
+    [[ -d /usr/share/nodejs/redis ]] || missing+=(node-redis) # tested with the Redis proxy
+fi
 for pair in "${needed[@]}"; do
     command -v "${pair%%:*}" >/dev/null || missing+=("${pair#*:}")
 done
 # PostgreSQL's server programs are not in the PATH.
 if ! command -v initdb >/dev/null && ! compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null; then missing+=(postgresql); fi
-modules=(
-    pip setuptools wheel # the Python package
-)
-for module in "${modules[@]}"; do
-    /usr/bin/python3 -c "import $module" 2>/dev/null || missing+=("python3-${module//_/-}")
-done
-/usr/bin/python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv) # for redis-py: make compare, and the tests of the Redis proxy
-for pair in Illuminate/Cache:php-illuminate-cache Illuminate/Redis:php-illuminate-redis Predis:php-predis; do
-    [[ -d /usr/share/php/${pair%%:*} ]] || missing+=("${pair#*:}")
-done
-php --ri redis &>/dev/null || missing+=(php-redis)
-[[ -d /usr/share/nodejs/redis ]] || missing+=(node-redis) # tested with the Redis proxy
 if ((${#missing[@]} == 0)); then exit 0; fi
 
 if ((EUID != 0)) || ! command -v apt-get >/dev/null; then

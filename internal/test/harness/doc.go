@@ -2,8 +2,9 @@
 // collects their logs, allocates addresses, polls, and speaks the native protocol without a client
 // library.
 //
-// It also assigns tests to the stages of internal/test/testrun. "make test" runs with -short and leaves
-// out the tests that call Slow or Need. A test that calls AtMost runs a second time, alone.
+// It also assigns tests to the tiers of internal/test/testrun. "make test" runs with -short and leaves
+// out the tests that call Slow or Need, and the gate leaves out those that call FullTier. In the full
+// tier, a test that calls AtMost runs a second time, alone.
 package harness
 
 import "time"

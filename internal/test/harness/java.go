@@ -31,8 +31,8 @@ var jspecifyStubs = map[string]string{
 var javacMu sync.Mutex
 
 // JavaCommand compiles the Java client with the given source files, and returns the command that
-// runs mainClass. The classes are cached by the content of the sources. It leaves the test to
-// "make test-all".
+// runs mainClass. The classes are cached by the content of the sources. It keeps the test out of
+// "make test".
 func JavaCommand(t testing.TB, mainClass string, files ...string) []string {
 	t.Helper()
 	Need(t, "java", "javac")

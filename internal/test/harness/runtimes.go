@@ -18,8 +18,8 @@ type Runtime struct {
 	dir  string // empty if it is not installed, or is the system's
 }
 
-// Runtimes returns the pinned runtimes of a family, "python" or "node", whether or not they are
-// installed. If none is, the system's comes too. It leaves the test to "make test-all".
+// Runtimes returns this tier's pinned runtimes of a family, "python" or "node", whether or not they are
+// installed. If none is, the system's comes too. It keeps the test out of "make test".
 func Runtimes(t testing.TB, family string) []Runtime {
 	t.Helper()
 	found := slices.DeleteFunc(pinnedRuntimes(t), func(r Runtime) bool { return !strings.HasPrefix(r.Name, family+"-") })
@@ -29,7 +29,8 @@ func Runtimes(t testing.TB, family string) []Runtime {
 	return found
 }
 
-// PinnedRuntime returns the runtime of that name. It leaves the test to "make test-all".
+// PinnedRuntime returns the runtime of that name. If it is not one of the gate's, call FullTier first.
+// It keeps the test out of "make test".
 func PinnedRuntime(t testing.TB, name string) Runtime {
 	t.Helper()
 	for _, r := range pinnedRuntimes(t) {
@@ -37,7 +38,7 @@ func PinnedRuntime(t testing.TB, name string) Runtime {
 			return r
 		}
 	}
-	t.Fatalf("tools/runtimes/versions has no %s", name)
+	t.Fatalf("tools/runtimes/versions has no %s for this tier", name)
 	return Runtime{}
 }
 

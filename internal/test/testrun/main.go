@@ -1,4 +1,4 @@
-// Command testrun runs the test suites of the Makefile: testrun SUITE... It prints a line when each
+// Command testrun runs a tier of the tests, or some of its stages: testrun test|gate|all [STAGE...]. It prints a line when each
 // stage starts and ends, and continues after a failure. It then runs each failed test again, alone, and
 // ends with what failed and how to repeat it. The complete output of a stage is in
 // bin/test/STAGE.log. With NO_SKIP=1, a skipped test is a failure.
@@ -6,6 +6,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -30,8 +31,11 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, names []string) (passed bool, err error) {
-	phases, err := plan(names)
+func run(ctx context.Context, args []string) (passed bool, err error) {
+	if len(args) == 0 {
+		return false, errors.New("usage: testrun test|gate|all [STAGE...]")
+	}
+	phases, err := plan(args[0], args[1:])
 	if err != nil {
 		return false, err
 	}

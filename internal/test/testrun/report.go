@@ -39,17 +39,19 @@ func (r *result) line(noSkip bool) string {
 	add("passed", func(t *test) bool { return t.outcome == "pass" })
 	add("failed", func(t *test) bool { return t.outcome == "fail" })
 	add("skipped", (*test).skipped)
-	add("left to make test-all", func(t *test) bool { return t.slow })
-	return strings.TrimSpace(fmt.Sprintf("%-4s  %-14s %4.0f s  %s", verdict, r.stage.name, r.elapsed.Seconds(), strings.Join(counts, ", ")))
+	add("left to a later tier", func(t *test) bool { return t.slow })
+	return strings.TrimSpace(fmt.Sprintf("%-4s  %-14s %4.0f s  %4.0f s of CPU  %s", verdict, r.stage.name, r.elapsed.Seconds(), r.cpu.Seconds(), strings.Join(counts, ", ")))
 }
 
 // summarize prints the final report, and returns whether the run passed.
 func (r *runner) summarize(elapsed time.Duration) (passed bool) {
 	passed = true
 	var failures []failure
+	var cpu time.Duration
 	shown := map[string]bool{} // by their first lines, since a compile error fails several stages
 	for _, res := range r.results {
 		passed = passed && res.passed(r.noSkip)
+		cpu += res.cpu
 		for _, f := range res.failures {
 			failures = append(failures, f)
 			text := excerpt(f.output)
@@ -62,7 +64,7 @@ func (r *runner) summarize(elapsed time.Duration) (passed bool) {
 	}
 	r.printSkipped()
 	if passed {
-		fmt.Fprintf(r.out, "passed in %v\n", elapsed.Round(time.Second))
+		fmt.Fprintf(r.out, "passed in %v, with %.0f s of CPU\n", elapsed.Round(time.Second), cpu.Seconds())
 		return true
 	}
 	fmt.Fprintf(r.out, "\nFAILED after %v; the logs are in %s\n", elapsed.Round(time.Second), r.logDir)

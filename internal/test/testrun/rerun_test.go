@@ -6,9 +6,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"holdfast/internal/test/harness"
 )
 
 func TestFailedTestsRunAgainAlone(t *testing.T) {
+	harness.Slow(t)
 	for name, c := range map[string]struct {
 		limit time.Duration
 		want  map[string]string
@@ -46,6 +49,7 @@ func TestOnlyGoTestsRunAgain(t *testing.T) {
 }
 
 func TestFailedPackagesRunAgainLast(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	var out strings.Builder
 	r := &runner{out: &out, logDir: t.TempDir(), rerunTime: time.Hour}

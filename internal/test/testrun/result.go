@@ -32,7 +32,7 @@ type test struct {
 
 func (t *test) failed() bool { return t.outcome == "fail" || t.outcome == "" }
 
-// skipped reports whether the test was skipped for another reason than -short.
+// skipped reports whether the test was skipped for another reason than its tier.
 func (t *test) skipped() bool { return t.outcome == "skip" && t.name != "" && !t.slow }
 
 // result is the outcome of a stage.
@@ -100,7 +100,7 @@ func (r *result) findFailures(exit error) {
 			r.addTestFailure(t)
 		}
 	}
-	whole := cmp.Or(r.stage.shell, r.stage.repeat(testID{pkg: r.stage.packages}))
+	whole := r.stage.repeat(testID{pkg: r.stage.packages})
 	if exit != nil && len(r.failures) == 0 {
 		r.failures = append(r.failures, failure{what: r.stage.name, output: r.other + exit.Error(), repeat: whole})
 	}

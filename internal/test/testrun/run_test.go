@@ -12,6 +12,7 @@ import (
 // runStages runs the stages one after the other, and returns the verdict and the report.
 func runStages(t *testing.T, noSkip bool, stages ...stage) (passed bool, report string) {
 	t.Helper()
+	harness.Slow(t)
 	t.Parallel()
 	var out strings.Builder
 	r := &runner{out: &out, logDir: t.TempDir(), noSkip: noSkip}
@@ -23,27 +24,33 @@ func runStages(t *testing.T, noSkip bool, stages ...stage) (passed bool, report 
 }
 
 func mixed(flags string, tests ...string) stage {
-	return stage{name: "mixed", env: harness.AloneEnv + "=0", flags: flags, packages: "./testdata/mixed", tests: tests}
+	return stage{name: "mixed", env: harness.AloneEnv + "=0 " + harness.GateEnv + "=0", flags: flags, packages: "./testdata/mixed", tests: tests}
 }
 
 func TestVerdicts(t *testing.T) {
 	alone := stage{name: "timed", env: harness.AloneEnv + "=1", timed: true}
+	inGate := mixed("", "TestOnlyInFullTier")
+	inGate.env = harness.GateEnv + "=1"
 	for name, c := range map[string]struct {
 		stages         []stage
 		noSkip, passes bool
 		want           string
 	}{
-		"pass":                 {stages: []stage{mixed("", "TestPasses", "TestTimed")}, passes: true, want: "2 passed\npassed in"},
-		"skip":                 {stages: []stage{mixed("", "TestSkips")}, passes: true, want: "skipped (needs a-program-that-nobody-has: see tools/setup.sh): TestSkips"},
-		"skip in CI":           {stages: []stage{mixed("", "TestSkips")}, noSkip: true, want: "NO_SKIP=1"},
-		"short in CI":          {stages: []stage{mixed("-short", "TestSkips")}, noSkip: true, passes: true, want: "1 left to make test-all"},
-		"limit on time":        {stages: []stage{mixed("", "TestPasses", "TestTimed"), alone}, want: "the step took 2s; the limit is 1s"},
-		"no timed test":        {stages: []stage{mixed("", "TestPasses"), alone}, want: "no earlier stage"},
-		"renamed test":         {stages: []stage{mixed("", "TestPasses", "TestGone")}, want: "TestGone, which does not exist"},
-		"build error":          {stages: []stage{{name: "s", packages: "./testdata/broken"}}, want: "undefined: undeclared"},
-		"failure in TestMain":  {stages: []stage{{name: "s", packages: "./testdata/leak"}}, want: "found a goroutine"},
-		"crash":                {stages: []stage{{name: "s", packages: "./testdata/crash"}}, want: ".log)\nTestCrashes did not finish\npanic: in another goroutine"},
-		"stage after failures": {stages: []stage{{name: "first", shell: "false"}, {name: "second", shell: "true", background: true}}, want: "start second\nok    second"},
+		"pass":                  {stages: []stage{mixed("", "TestPasses", "TestTimed")}, passes: true, want: " s of CPU  2 passed\npassed in"},
+		"skip":                  {stages: []stage{mixed("", "TestSkips")}, passes: true, want: "skipped (needs a-program-that-nobody-has: see tools/setup.sh): TestSkips"},
+		"skip in CI":            {stages: []stage{mixed("", "TestSkips")}, noSkip: true, want: "NO_SKIP=1"},
+		"short in CI":           {stages: []stage{mixed("-short", "TestSkips")}, noSkip: true, passes: true, want: "1 left to a later tier"},
+		"full tier in the gate": {stages: []stage{inGate}, noSkip: true, passes: true, want: "1 left to a later tier"},
+		"full tier":             {stages: []stage{mixed("", "TestOnlyInFullTier")}, want: "the full tier ran it"},
+		"test of other stage":   {stages: []stage{{name: "s", packages: "./testdata/crash", skip: []string{"TestCrashes"}}}, passes: true, want: "ok    s"},
+		"shell with settings":   {stages: []stage{{name: "s", env: "A=1", shell: "sh -c 'exit $A'"}}, want: "\n    A=1 sh -c"},
+		"limit on time":         {stages: []stage{mixed("", "TestPasses", "TestTimed"), alone}, want: "the step took 2s; the limit is 1s"},
+		"no timed test":         {stages: []stage{mixed("", "TestPasses"), alone}, want: "no earlier stage"},
+		"renamed test":          {stages: []stage{mixed("", "TestPasses", "TestGone")}, want: "TestGone, which does not exist"},
+		"build error":           {stages: []stage{{name: "s", packages: "./testdata/broken"}}, want: "undefined: undeclared"},
+		"failure in TestMain":   {stages: []stage{{name: "s", packages: "./testdata/leak"}}, want: "found a goroutine"},
+		"crash":                 {stages: []stage{{name: "s", packages: "./testdata/crash"}}, want: ".log)\nTestCrashes did not finish\npanic: in another goroutine"},
+		"stage after failures":  {stages: []stage{{name: "first", shell: "false"}, {name: "second", shell: "true"}}, want: "start second\nok    second"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			passed, report := runStages(t, c.noSkip, c.stages...)
@@ -56,7 +63,7 @@ func TestVerdicts(t *testing.T) {
 
 func TestClustersAreLeftOutOnlyOutsideLinux(t *testing.T) {
 	clusters := func(system string) stage {
-		all := slices.Concat(slices.Concat(testSuite(nil, system)...)...)
+		all := stagesOf(shortTier(nil, system))
 		return all[slices.IndexFunc(all, func(s stage) bool { return s.packages == cluster })]
 	}
 	if why := clusters("linux").leftOut; why != "" {

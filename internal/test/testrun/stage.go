@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,19 +18,27 @@ import (
 
 // stage is one command: either a shell command, or go test.
 type stage struct {
-	name       string
-	background bool   // run at a low priority, so that it leaves the CPUs to tests that use the real clock
-	leftOut    string // why the stage cannot run on this system
+	name    string
+	leftOut string // why the stage cannot run on this system
+	env     string // NAME=VALUE ...
 
 	shell string
 
 	module   string   // directory of a nested module
-	env      string   // NAME=VALUE ...
 	flags    string   // for go test
 	packages string   // patterns
 	args     string   // for the test binaries
 	tests    []string // the only top-level tests to run, each of which must exist
+	skip     []string // top-level tests that another stage runs
 	timed    bool     // run the tests that earlier stages have found to be timed
+}
+
+// command returns the stage's command. extraFlags is for go test.
+func (s stage) command(extraFlags string) string {
+	if s.shell != "" {
+		return strings.TrimSpace(s.env + " " + s.shell)
+	}
+	return s.goTest(extraFlags, anyOf(s.tests), s.packages)
 }
 
 // goTest returns the command that runs the matching tests of some packages as the stage does.
@@ -45,12 +52,18 @@ func (s stage) goTest(extraFlags, pattern, packages string) string {
 	if pattern != "" {
 		words = append(words, "-run", "'"+strings.ReplaceAll(pattern, "'", `'\''`)+"'")
 	}
+	if len(s.skip) > 0 && pattern == "" {
+		words = append(words, "-skip", "'"+anyOf(s.skip)+"'")
+	}
 	words = append(words, packages, s.args)
 	return strings.Join(slices.DeleteFunc(words, func(w string) bool { return w == "" }), " ")
 }
 
-// repeat returns the command that repeats one test, or a package's tests if id has no name.
+// repeat returns the command that repeats one test, a package's tests if id has no name, or a shell command.
 func (s stage) repeat(id testID) string {
+	if s.shell != "" {
+		return s.command("")
+	}
 	command := s.goTest("", s.patternFor(id), id.pkg)
 	if seed := os.Getenv("TEST_SEED"); seed != "" {
 		command = fmt.Sprintf("TEST_SEED=%s RAPID_SEED=%[1]s %s", seed, command)
@@ -60,16 +73,17 @@ func (s stage) repeat(id testID) string {
 
 func (s stage) patternFor(id testID) string {
 	if id.name == "" {
-		return s.pattern()
+		return anyOf(s.tests)
 	}
 	return "^" + strings.ReplaceAll(regexp.QuoteMeta(id.name), "/", "$/^") + "$"
 }
 
-func (s stage) pattern() string {
-	if len(s.tests) == 0 {
+// anyOf returns the pattern for these top-level tests, or "" if there are none.
+func anyOf(tests []string) string {
+	if len(tests) == 0 {
 		return ""
 	}
-	return "^(" + strings.Join(s.tests, "|") + ")$"
+	return "^(" + strings.Join(tests, "|") + ")$"
 }
 
 // only returns the stage restricted to the given tests.
@@ -94,7 +108,7 @@ func (s stage) run(ctx context.Context, logDir string, timed []testID) *result {
 		res.failures = []failure{{what: s.name, output: "no earlier stage ran a test with a limit on time", repeat: "make test-all"}}
 		return res
 	}
-	res.run(ctx, cmp.Or(s.shell, s.goTest(reportFlags+" -timeout=25m", s.pattern(), s.packages)))
+	res.run(ctx, s.command(reportFlags+" -timeout=25m"))
 	return res
 }
 
@@ -121,11 +135,7 @@ func (r *result) execute(ctx context.Context, command string) (string, error) {
 		return "", err
 	}
 	defer log.Close()
-	argv := []string{"sh", "-c", "exec env " + command}
-	if r.stage.background {
-		argv = append([]string{"nice", "-n", "10"}, argv...) // at 19 it would starve on a busy machine
-	}
-	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
+	cmd := exec.CommandContext(ctx, "sh", "-c", "exec env "+command)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = 10 * time.Second

@@ -21,3 +21,8 @@ func TestManySubtestsFail(t *testing.T) {
 		t.Run("", func(t *testing.T) { t.Error("one of many") })
 	}
 }
+
+func TestOnlyInFullTier(t *testing.T) {
+	harness.FullTier(t)
+	t.Error("the full tier ran it")
+}

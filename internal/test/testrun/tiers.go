@@ -1,0 +1,141 @@
+package main
+
+import (
+	"slices"
+	"strings"
+
+	"holdfast/internal/test/harness"
+)
+
+// The gate and the full tier run after make test. Both begin with the phases that need only CPU time,
+// so that no build or linter runs beside a test on the real clock.
+
+// These tests of e2e have stages of their own.
+var (
+	typeChecks   = []string{"TestPythonTypes", "TestJavaScriptTypes"}
+	scriptSuites = []string{"TestPythonClient", "TestPythonFrameworks", "TestPythonFrameworkSamples", "TestJavaScriptClient", "TestJavaScriptTools"}
+	javaBuilds   = []string{"TestJavaBuilds"}
+	javaSuites   = []string{"TestJavaClient"}
+	javaReleases = []string{"TestJavaRelease"}
+	ownStage     = slices.Concat(typeChecks, scriptSuites, javaBuilds, javaSuites, javaReleases)
+)
+
+// compatBuilds lists the tests of compat that build the releases and compare APIs.
+var compatBuilds = []string{"TestGoAPI"}
+
+// The stages that both tiers have.
+var (
+	setup       = stage{name: "setup", shell: "tools/setup.sh"}
+	models      = stage{name: "models", packages: strings.Join(core, " ")}
+	rules       = stage{name: "archtest", packages: archtest}
+	types       = stage{name: "types", packages: e2e, tests: typeChecks}
+	generated   = stage{name: "generated", shell: "make -s generated"} // it rewrites files that others read
+	buildJava   = stage{name: "build-java", packages: e2e, tests: javaBuilds}
+	buildCompat = stage{name: "build-compat", packages: compat, tests: compatBuilds}
+	scripts     = stage{name: "clients", flags: "-parallel 2 -timeout 1h", packages: e2e, tests: scriptSuites}
+	java        = stage{name: "java", flags: "-timeout 1h", packages: e2e, tests: javaSuites}
+	drivers     = stage{name: "conformance", flags: "-tags faults -parallel 2", packages: conformance,
+		tests: []string{"TestFaultyClients", "TestEveryRuleIsBrokenByAFault", "TestGoClient", "TestOtherLanguages"}}
+)
+
+// unraced lists the packages that the gate tests without the race detector. They have no concurrent
+// code, or test it in other processes, which the detector does not see.
+var unraced = []string{
+	e2e, e2e + "/docs", e2e + "/access", "holdfast/internal/web/ui", "holdfast/examples",
+	"holdfast/internal/config", "holdfast/internal/test/testrun",
+}
+
+// gate is what CI runs after make test. It checks each behaviour once.
+func gate(ordinary []string) []phase {
+	raced := strings.Join(without(ordinary, unraced), " ")
+	phases := []phase{
+		{{setup}, {models}},
+		{
+			{
+				{name: "build-race", shell: "go list -race -test -export " + raced + " " + belief + " >/dev/null"},
+				{name: "belief-race", flags: "-race", packages: belief, tests: []string{"TestBeliefs"}, args: "-histories 5"},
+				buildCompat,
+				buildJava,
+			},
+			{
+				{name: "check", shell: "make -sk vet cross-gate lint workflows tidy todo vulnerabilities"},
+				{name: "chart-lint", module: "deploy/check", packages: ".", tests: []string{"TestChartLint"}},
+				rules,
+				types,
+			},
+		},
+		{{generated}},
+		{{{name: "race", flags: "-race -p 3 -parallel 4", packages: raced}}},
+		{
+			{
+				{name: "programs", flags: "-p 2 -parallel 4", packages: strings.Join(unraced, " "), skip: ownStage},
+				{name: "cluster", flags: "-parallel 4", packages: cluster},
+			},
+			{java, {name: "compat", flags: "-parallel 4", packages: compat, skip: compatBuilds}},
+			{scripts, drivers},
+		},
+	}
+	for _, l := range slices.Concat(phases...) {
+		for i := range l {
+			l[i].env = harness.GateEnv + "=1"
+		}
+	}
+	return phases
+}
+
+// fuzzed lists the fuzz targets for input from clients, peers and disks. The others only replay their corpus.
+const fuzzed = "FuzzRequestDecode FuzzConnection FuzzRequest FuzzMessage FuzzMachine FuzzBatch FuzzRead FuzzTable FuzzRedisCommands FuzzRedisScript"
+
+// fullTier is what make test-all runs after make test: every test, in every combination.
+func fullTier(ordinary []string) []phase {
+	demos := []string{"TestDemo", "TestDemoInRaftMode"}
+	return []phase{
+		{
+			{setup},
+			{models, {name: "simulations", packages: sim, tests: []string{"TestSimulation", "TestRaftSimulation"}, args: "-seeds 5000 -raft-seeds 1000"}},
+		},
+		{
+			{
+				{name: "build-race", shell: "go list -race -test -export ./... >/dev/null"},
+				{name: "belief-race", flags: "-race", packages: belief, tests: []string{"TestBeliefs"}, args: "-histories 10"},
+				{name: "tools", shell: "make -s tools"},
+				{name: "build-wine", shell: "GOOS=windows GOARCH=amd64 CGO_ENABLED=0 go list -export ./cmd/server ./cmd/holdfast >/dev/null"},
+				{name: "build-redis", shell: "go -C " + redisLocks + " list -test -export ./... >/dev/null"},
+				buildCompat,
+				buildJava,
+			},
+			{
+				{name: "check", shell: "make -sk vet cross lint workflows tidy todo vulnerabilities"},
+				{name: "codegen", module: "internal/web/codegen", packages: "./..."},
+				rules,
+				types,
+			},
+		},
+		{{generated}},
+		{
+			{
+				{name: "race", flags: "-race -p 3 -parallel 4", packages: strings.Join(ordinary, " "), skip: ownStage},
+				{name: "cluster", flags: "-race -parallel 4", packages: cluster},
+				{name: "compat", flags: "-race -parallel 6 -timeout 1h", packages: compat, skip: compatBuilds},
+				{name: "cancels", packages: cluster, tests: []string{"TestCancelsLeaveNothing"}, args: "-cancels 100000"},
+				drivers,
+			},
+			{ // These mostly wait.
+				scripts,
+				java,
+				{name: "bench", module: "bench", packages: "./..."},
+				{name: "redis-locks", module: redisLocks, packages: "./..."},
+				{name: "run-macos", flags: "-tags maclogic -parallel 4", packages: cli},
+				{name: "wine", packages: windows},
+			},
+		},
+		{{ // These build what they test, or measure time.
+			{name: "java-release", flags: "-timeout 1h", packages: e2e, tests: javaReleases},
+			{name: "deploy", module: "deploy/check", flags: "-parallel 8", packages: "./...", skip: demos},
+			{name: "timed", env: harness.AloneEnv + "=1", flags: "-p 1", timed: true},
+			{name: "demos", module: "deploy/check", flags: "-parallel 2", packages: ".", tests: demos},
+			{name: "fuzz", shell: "FUZZTIME=5 FUZZTARGETS='" + fuzzed + "' tools/fuzz.sh"},
+			{name: "release", shell: "make -s test-release"},
+		}},
+	}
+}
