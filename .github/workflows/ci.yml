@@ -10,28 +10,7 @@ permissions:
 
 jobs:
   test:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 120
-    steps:
-      - uses: actions/checkout@v6
-        with:
-          fetch-depth: 0 # the compatibility tests and the linters read released commits
-          persist-credentials: false
-      - uses: actions/setup-go@v6
-        with:
-          go-version: "1.26"
-          check-latest: true
-          cache: false # root has its own caches
-      - uses: actions/setup-java@v5 # the oldest Java that the client supports
-        with:
-          distribution: temurin
-          java-version: "17"
-      - uses: mamba-org/setup-micromamba@v3 # tools/setup.sh installs the clients' runtimes with it
-        with:
-          micromamba-version: 2.9.0-0
-          init-shell: none
-      # The tests install packages and create namespaces, which needs root.
-      - run: sudo env PATH="$PATH" JAVA_HOME="$JAVA_HOME" CI=true .ci/run
+    uses: ./.github/workflows/tests.yml
 
   systems:
     strategy:

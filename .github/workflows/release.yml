@@ -7,6 +7,13 @@ on:
 permissions: {}
 
 jobs:
+  test:
+    permissions:
+      contents: read
+    uses: ./.github/workflows/tests.yml
+    with:
+      full: true
+
   # The build runs third-party tools, so it has no write access.
   build:
     runs-on: ubuntu-24.04
@@ -50,7 +57,7 @@ jobs:
           if-no-files-found: error
 
   publish:
-    needs: build
+    needs: [test, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
