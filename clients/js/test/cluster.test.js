@@ -4,14 +4,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client } from "../src/index.js";
 import { Crowd, Load, WAITERS } from "./crowd.js";
-import { Cluster } from "./nodes.js";
+import { Cluster, NOTICES_SILENCE } from "./nodes.js";
 
 /**
  * @param {(cluster: Cluster, client: Client) => Promise<void>} work
  * @param {object} [options] the client's
+ * @param {Record<string, string>} [settings] the nodes'
  */
-async function withCluster(work, options) {
-  const cluster = new Cluster();
+async function withCluster(work, options, settings) {
+  const cluster = new Cluster(undefined, settings);
   try {
     await cluster.start();
     const client = new Client(cluster.addresses, options);
@@ -53,6 +54,7 @@ test("the active falls silent", { timeout }, () =>
   withCluster(
     (cluster, client) => rideOut(cluster, client, (node) => node.pause(), (node) => node.signal("SIGCONT")),
     { pingIntervalMs: 600_000, pingTimeoutMs: 600_000 },
+    NOTICES_SILENCE,
   ));
 
 test("a rolling restart under load", { timeout }, () =>

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { Client } from "../src/index.js";
-import { Cluster, Node, until } from "./nodes.js";
+import { Cluster, NOTICES_SILENCE, Node, until } from "./nodes.js";
 
 const scratch = mkdtempSync(join(tmpdir(), "holdfast-holders-"));
 const node = new Node();
@@ -103,12 +103,12 @@ test("what each scope sees", async (t) => {
   }
 });
 
-for (const [name, raft, fault] of [
-  ["priority mode with a frozen node", false, (active) => active.pause()],
+for (const [name, raft, fault, settings] of [
+  ["priority mode with a frozen node", false, (active) => active.pause(), NOTICES_SILENCE],
   ["Raft mode with a killed node", true, (active) => active.stop("SIGKILL")],
 ]) {
   test(`failover in ${name}`, async (t) => {
-    const cluster = new Cluster(raft ? mkdtempSync(join(scratch, "raft-")) : undefined);
+    const cluster = new Cluster(raft ? mkdtempSync(join(scratch, "raft-")) : undefined, settings);
     t.after(() => cluster.end());
     await cluster.start();
     const [holder, observer] = [1, 2].map(() => new Client(cluster.addresses, { releaseRetryMs: 30_000 }));

@@ -115,6 +115,9 @@ let hostsUsed = 0;
 /** A loopback address that no other test has, so that nobody takes the ports of a node while it restarts. */
 export const newHost = () => `127.${1 + ((process.pid >> 8) % 254)}.${process.pid & 0xff}.${++hostsUsed}`;
 
+/** The settings of a cluster in which a node falls silent. */
+export const NOTICES_SILENCE = { HOLDFAST_SUSPICION: "1s" };
+
 /** Three nodes in order of priority, each with an address of its own out of a network that belongs to this process. */
 export class Cluster {
   /**
@@ -131,6 +134,7 @@ export class Cluster {
       HOLDFAST_HTTP_ADDR: `${host}:7621`,
       HOLDFAST_TAKEBACK_DELAY: "200ms",
       HOLDFAST_REATTACH_GRACE: "30s", // for slow machines
+      HOLDFAST_SUSPICION: "5s",
       ...(raftDir && { HOLDFAST_CLUSTER_MODE: "raft", HOLDFAST_DATA_DIR: `${raftDir}/n${i + 1}` }),
       ...settings,
     }));

@@ -55,18 +55,12 @@ test("a process that stands still in a failover goes on", async (t) => {
   }
 });
 
-test("whoever would not have waited for long does not look for long either", async () => {
-  const node = new ScriptedNode("n1", { active: false });
-  const client = new Client(await node.start());
-  try {
-    const began = performance.now();
-    await assert.rejects(client.tryAcquire("jobs"), { code: "NO_ACTIVE" });
-    const took = performance.now() - began;
-    assert.ok(took > 5400 && took < 9000, `it took ${took} ms`);
-  } finally {
-    await client.close();
-    node.kill();
-  }
+simulated("whoever would not have waited for long does not look for long either", {}, async (client, node) => {
+  node.intercept("A", (request) => request.reply("M", NOWHERE), Infinity);
+  const began = performance.now();
+  await assert.rejects(client.tryAcquire("jobs"), { code: "NO_ACTIVE" });
+  const took = performance.now() - began;
+  assert.ok(took > 5400 && took < 9000, `it took ${took} ms`);
 });
 
 test("all callers share the search", async () => {

@@ -154,6 +154,9 @@ def new_host() -> str:
     return f"127.{1 + (pid >> 8) % 254}.{pid & 0xFF}.{next(_hosts)}"
 
 
+NOTICES_SILENCE = {"HOLDFAST_SUSPICION": "1s"}  # the settings of a cluster in which a node falls silent
+
+
 class Cluster:
     """Three nodes in order of priority, each with an address of its own out of a network that belongs to this process."""
 
@@ -161,6 +164,7 @@ class Cluster:
         """With a directory for their data, the nodes run in Raft mode. Each node also gets the settings."""
         hosts = [new_host() for _ in range(3)]
         peers = ",".join(f"n{i}=http://{host}:7621" for i, host in enumerate(hosts, 1))
+        settings.setdefault("HOLDFAST_SUSPICION", "5s")
         self.nodes: list[Node] = []
         try:
             for i, host in enumerate(hosts, 1):

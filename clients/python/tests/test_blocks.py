@@ -1,4 +1,3 @@
-# mypy: ignore-errors
 """How a loss reaches an asyncio program: once, as LockLostError, and without cancelling anything outside the block."""
 
 import asyncio

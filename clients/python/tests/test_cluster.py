@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any, TypeVar
 
 import holdfast
-from nodes import PATIENCE, Cluster
+from nodes import NOTICES_SILENCE, PATIENCE, Cluster
 
 WAITERS = 20
 
@@ -80,7 +80,8 @@ class ClusterTest(unittest.IsolatedAsyncioTestCase):
     threads = False  # which face is tested
 
     async def asyncSetUp(self) -> None:
-        self.cluster = await asyncio.to_thread(Cluster)
+        settings = NOTICES_SILENCE if self.id().endswith("falls_silent") else {}
+        self.cluster = await asyncio.to_thread(Cluster, **settings)
         self.addCleanup(self.cluster.end)
 
     async def connect(self, **options: Any) -> AnyClient:

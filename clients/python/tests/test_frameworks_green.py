@@ -1,4 +1,3 @@
-# mypy: ignore-errors
 """A program that gevent or eventlet patches only after it has imported the client, as under `gunicorn --preload`."""
 
 import itertools

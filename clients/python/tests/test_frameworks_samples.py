@@ -21,7 +21,7 @@ from nodes import PATIENCE, REPOSITORY, SERVER, await_that
 
 KEY = "accounts/1"
 
-library = importlib.import_module  # the system's mypy, which checks this file, does not have the frameworks
+library = importlib.import_module
 
 
 def sql(statement: str) -> list[Any]:

@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import holdfast
-from nodes import PATIENCE, Cluster, Node, NodeTest, await_that
+from nodes import NOTICES_SILENCE, PATIENCE, Cluster, Node, NodeTest, await_that
 
 
 def values(holders: holdfast.Holders) -> list[str]:
@@ -143,10 +143,10 @@ class Failover(unittest.TestCase):
         self.follow_through(Node.kill, raft=False)
 
     def test_raft_mode_with_a_frozen_node(self) -> None:
-        self.follow_through(Node.pause, raft=True)
+        self.follow_through(Node.pause, raft=True, **NOTICES_SILENCE)
 
-    def follow_through(self, fault: Callable[[Node], None], raft: bool) -> None:
-        cluster = Cluster(self.enterContext(tempfile.TemporaryDirectory()) if raft else "")
+    def follow_through(self, fault: Callable[[Node], None], raft: bool, **settings: str) -> None:
+        cluster = Cluster(self.enterContext(tempfile.TemporaryDirectory()) if raft else "", **settings)
         self.addCleanup(cluster.end)
         client = self.enterContext(holdfast.Client(cluster.addresses, release_retry=PATIENCE))
         await_upgrade(client)

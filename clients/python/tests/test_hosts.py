@@ -1,4 +1,3 @@
-# mypy: ignore-errors
 """The client in the process that it is given: threads that inherit contexts, finalizers, and replaced globals."""
 
 import os

@@ -1,4 +1,3 @@
-# mypy: ignore-errors
 """Time in which the process cannot run does not count against a node, but always against a lease."""
 
 import asyncio

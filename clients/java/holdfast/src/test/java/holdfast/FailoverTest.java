@@ -35,7 +35,8 @@ class FailoverTest {
     @CsvSource({"raft, kill", "raft, freeze", "priority, kill", "priority, freeze"})
     void holdersAndWaitersSurvive(String mode, String fault) throws Exception {
         String grace = "HOLDFAST_REATTACH_GRACE=10s"; // for slow machines
-        try (Cluster cluster = mode.equals("raft") ? Cluster.raft(grace) : Cluster.priority(grace);
+        String[] settings = fault.equals("freeze") ? new String[] {grace, Cluster.NOTICES_SILENCE} : new String[] {grace};
+        try (Cluster cluster = mode.equals("raft") ? Cluster.raft(settings) : Cluster.priority(settings);
                 Holdfast direct = cluster.builder().build();
                 Holdfast relayed = cluster.builder().addresses(cluster.address((cluster.active() + 2) % 3)).build()) {
             List<Grant> grants = List.of(direct.acquire("a", BOUND), relayed.acquire("b", BOUND));

@@ -67,7 +67,8 @@ class StatusTest extends ServerTestBase {
     @ParameterizedTest
     @ValueSource(strings = {"forward", "redirect"})
     void idleClientNoticesALostQuorumAndItsReturn(String standby) throws Exception {
-        try (Cluster cluster = Cluster.raft("HOLDFAST_NATIVE_STANDBY=" + standby); Holdfast idle = cluster.builder().build()) {
+        try (Cluster cluster = Cluster.raft("HOLDFAST_NATIVE_STANDBY=" + standby, Cluster.NOTICES_SILENCE);
+                Holdfast idle = cluster.builder().build()) {
             idle.awaitReady(ofSeconds(30));
             int leader = cluster.active();
             cluster.freeze((leader + 1) % 3);

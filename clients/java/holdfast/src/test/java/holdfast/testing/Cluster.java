@@ -35,6 +35,9 @@ public final class Cluster implements AutoCloseable {
     /** The auth token of a cluster of three nodes. A single node has none unless it is given one. */
     public static final String TOKEN = "test-token-0123456789abcdef";
 
+    /** The setting of a cluster in which a node falls silent. The others allow for a busy machine. */
+    public static final String NOTICES_SILENCE = "HOLDFAST_SUSPICION=1s";
+
     private static final String LOOPBACK = "127.0.0.1";
     private static final long LIMIT = TimeUnit.SECONDS.toNanos(30);
 
@@ -71,7 +74,7 @@ public final class Cluster implements AutoCloseable {
             if (size > 1) {
                 env.putAll(Map.of("HOLDFAST_CLUSTER_MODE", mode, "HOLDFAST_PEERS", peers.toString(),
                         "HOLDFAST_CLUSTER_SECRET", "test-secret-0123456789abcdef", "HOLDFAST_AUTH_TOKEN", TOKEN,
-                        "HOLDFAST_NATIVE_STANDBY", "forward", "HOLDFAST_HTTP_STANDBY", "forward",
+                        "HOLDFAST_NATIVE_STANDBY", "forward", "HOLDFAST_HTTP_STANDBY", "forward", "HOLDFAST_SUSPICION", "5s",
                         "HOLDFAST_MAX_CONNECTIONS_PER_ADDRESS", "400", "HOLDFAST_MAX_REQUESTS_PER_ADDRESS", "2000"));
             }
             for (String setting : settings) {
