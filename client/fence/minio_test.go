@@ -44,6 +44,7 @@ func TestMinIO(t *testing.T) {
 }
 
 func startMinIO(t *testing.T) (newBucket func(*testing.T) fence.Store) {
+	harness.FullTier(t)
 	minio := harness.PinnedRuntime(t, "minio").Program(t, "minio")
 	addr := harness.ReserveAddr(t)
 	signer := s3Signer{user: "test", secret: rand.Text(), next: new(http.Transport)}

@@ -11,6 +11,7 @@ import (
 	"holdfast/client"
 	"holdfast/cmd/holdfast/internal/child"
 	"holdfast/internal/test/fakeserver"
+	"holdfast/internal/test/harness"
 	"holdfast/wire"
 )
 
@@ -58,6 +59,7 @@ func TestQuietRunReportsAnInterruptedWait(t *testing.T) {
 }
 
 func TestQuietWaitReportsAnOutage(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	s := startServer(t)
 	h := s.holdLock("job")
@@ -70,6 +72,7 @@ func TestQuietWaitReportsAnOutage(t *testing.T) {
 }
 
 func TestQuietWaitReportsAMissingResponse(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	server := fakeserver.New("stalled")
 	server.Hook = func(_ *fakeserver.Conn, r *wire.Request) bool { return r.Op == wire.OpAcquire }

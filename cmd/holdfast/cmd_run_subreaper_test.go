@@ -134,6 +134,7 @@ func TestMaxHoldEndsADaemon(t *testing.T) {
 
 // The emulator of Debian 12 refuses to make a subreaper. Later ones allow it.
 func TestRunUnderQEMU(t *testing.T) {
+	harness.FullTier(t)
 	t.Parallel()
 	emulator := "qemu-" + map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[runtime.GOARCH]
 	harness.Need(t, emulator)

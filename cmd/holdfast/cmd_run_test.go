@@ -141,6 +141,7 @@ func TestRunPassesStandardStreams(t *testing.T) {
 }
 
 func TestRunExtendsTheLease(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel() // waits for leases to expire
 	s := startServer(t)
 	p := s.startRun("job", append([]string{"--lease", "3s"}, shellArgs(waitForever)...)...)

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"holdfast/internal/test/harness"
 )
 
 // startWithoutQuorum starts a Raft node whose peers never respond, so it accepts connections but
@@ -20,6 +22,7 @@ func startWithoutQuorum(t *testing.T) *testServer {
 
 // Both outages last longer than the client's, and a starting command's, search for an active node.
 func TestWaitOutlastsAnOutage(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	journal := []string{"HOLDFAST_DATA_DIR=" + t.TempDir(), "HOLDFAST_JOURNAL=always"}
 	crashed := startServer(t, journal...)

@@ -318,6 +318,7 @@ func TestRevokedTokenLosesAccess(t *testing.T) {
 
 // With HOLDFAST_AUTO_RELOAD a revocation needs no signal, and without it nothing changes.
 func TestAutoReload(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	f := newTokensFile(t)
 	off := startProcess(t, "HOLDFAST_TOKENS_FILE="+f.path) // starts first, so it would reload first

@@ -132,6 +132,7 @@ func TestStalledReaderDoesNotHoldUpTheShutdown(t *testing.T) {
 
 // Queued operator actions get their time even if no audit line waits beside them.
 func TestShutdownWaitsForQueuedActions(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	d := startPiped(t, "HOLDFAST_STOP_TIMEOUT=1h")
 	d.forceReleases(t, 60)

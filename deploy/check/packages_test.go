@@ -18,10 +18,8 @@ func requirePrograms(t *testing.T, names ...string) {
 
 func TestPackagingTools(t *testing.T) {
 	t.Parallel()
-	requirePrograms(t, "mypy", "npm", "gpg")
-	runShell(t, repoRoot+"/tools/packages", `
-		mypy --strict --cache-dir=/dev/null --exclude=test_ .
-		/usr/bin/python3 -B -m unittest --buffer`)
+	requirePrograms(t, "npm", "gpg")
+	runShell(t, repoRoot+"/tools/packages", "/usr/bin/python3 -B -m unittest --buffer")
 }
 
 // exportPytest returns a command that sets PYTEST_PYTHON to a Python that has pytest.

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"holdfast/internal/replica"
+	"holdfast/internal/test/harness"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -130,6 +131,7 @@ func mustOpen(t *testing.T, d FileSystem) *Log {
 // After any mix of disk errors and crashes, a restart recovers the exact state of some position at
 // or after the last one reported durable.
 func TestDurableEntriesSurviveCrashes(t *testing.T) {
+	harness.Slow(t)
 	for seed := range uint64(1500) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		m := newMemoryFS()

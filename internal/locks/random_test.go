@@ -19,7 +19,7 @@ import (
 var (
 	seedFlag    = flag.Uint64("seed", 0, "first seed of the random test; 0 = TEST_SEED")
 	profileFlag = flag.String("profile", "", "the only profile of the random test")
-	stepsFlag   = flag.Int("steps", defaultSteps(), "steps of the random test")
+	stepsFlag   = flag.Int("steps", defaultSteps(), "steps of the random test; a fifth of them with -short")
 )
 
 func defaultSteps() int {
@@ -40,14 +40,18 @@ func TestModel(t *testing.T) {
 	if seed == 0 {
 		seed = testseed.Value(t)
 	}
+	steps := *stepsFlag
+	if testing.Short() {
+		steps /= 5
+	}
 	seen, total := &coverage{}, 0
-	for ; total < *stepsFlag; seed++ {
+	for ; total < steps; seed++ {
 		for i := range profiles {
 			p := &profiles[i]
 			if *profileFlag != "" && *profileFlag != p.name {
 				continue
 			}
-			done, err := runProfile(p, seed, min(stepsPerSeed, *stepsFlag/len(profiles)), seen)
+			done, err := runProfile(p, seed, min(stepsPerSeed, steps/len(profiles)), seen)
 			total += done
 			if err != nil {
 				t.Fatalf("after %d steps: -seed %d -profile %q, its step %d: %v", total, seed, p.name, done, err)
@@ -56,7 +60,7 @@ func TestModel(t *testing.T) {
 	}
 	list, missing := seen.report()
 	t.Logf("%d steps, last seed %d:\n%s", total, seed-1, list)
-	if missing != "" && *profileFlag == "" {
+	if missing != "" && *profileFlag == "" && !testing.Short() {
 		t.Errorf("never reached in %d steps:\n%s", total, missing)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/client/holdfasttest"
+	"holdfast/internal/test/harness"
 )
 
 // takeAllScript, extendAllScript and releaseAllScript are like those of node-redlock.
@@ -26,6 +27,7 @@ func eval(script, value string, keys ...string) []string {
 }
 
 func TestMultiKeyPollersDoNotStarveTheHolder(t *testing.T) {
+	harness.Slow(t)
 	const roundTrip, callers = 10 * ms, 150
 	ownKeys := func(i, n int) []string { return numbered(n, fmt.Sprint("item/", i, "/%d")) }
 	for name, test := range map[string]struct {

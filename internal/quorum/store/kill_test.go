@@ -16,6 +16,7 @@ import (
 
 	"holdfast/internal/quorum"
 	"holdfast/internal/test/filetrace"
+	"holdfast/internal/test/harness"
 )
 
 // everyKindOfWrite returns a log's life. Snapshots and checkpoints each delete segments, and each
@@ -130,6 +131,7 @@ func (f *fixture) perform(p *quorum.Persist) (err error) {
 // After a kill or a power failure at any file operation, the log has every write that Save has
 // reported, and works. The same holds if the recovery is interrupted in turn.
 func TestCrashAtEveryFileOperation(t *testing.T) {
+	harness.Slow(t)
 	f := &fixture{T: t, dir: t.TempDir()}
 	f.reopen()
 	defer f.close()

@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"holdfast/internal/test/harness"
 )
 
 // corePackages are pure: they compute outputs from state, time and input. A run can be replayed
@@ -57,6 +59,7 @@ func TestPurity(t *testing.T) {
 // Each purity rule detects a violation. A fixture marks every expected finding with a "want:"
 // comment on its line.
 func TestPurityFixtures(t *testing.T) {
+	harness.Slow(t)
 	fixtures, err := filepath.Glob("testdata/purity/*")
 	if err != nil || len(fixtures) == 0 {
 		t.Fatalf("fixtures %v: %v", fixtures, err)

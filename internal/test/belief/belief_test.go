@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	histories = flag.Int("histories", shortSearch, "number of histories")
+	histories = flag.Int("histories", shortSearch, "number of histories; a tenth of them with -short")
 	searchFor = flag.Duration("for", 0, "run histories for this long, instead of a number of them")
 	firstSeed = flag.Uint64("from", 1, "seed of the first history")
 	fixed     = flag.String("with", "", "options that are not drawn, such as 'mode=raft freeze=off'")
@@ -42,6 +42,10 @@ const (
 
 func TestBeliefs(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
+	limit := int64(*histories)
+	if testing.Short() {
+		limit /= 10
+	}
 	var started atomic.Int64
 	counts := newTally()
 	dir := makeTraceDir()
@@ -52,7 +56,7 @@ func TestBeliefs(t *testing.T) {
 			t.Run(fmt.Sprint(worker), func(worker *testing.T) {
 				for *keepGoing || !t.Failed() {
 					n := started.Add(1)
-					if (*searchFor > 0 && time.Since(began) > *searchFor) || (*searchFor == 0 && n > int64(*histories)) {
+					if (*searchFor > 0 && time.Since(began) > *searchFor) || (*searchFor == 0 && n > limit) {
 						return
 					}
 					seed := *firstSeed + uint64(n-1)

@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"holdfast/client"
+	"holdfast/internal/test/harness"
 )
 
 // One client keeps 100,000 locks alive through a crash of the leader, for several leases.
 func TestManyLocksSurviveAFailover(t *testing.T) {
+	harness.Slow(t)
 	const lease, mostGoroutines = 9 * sec, 100
 	keys := make([]string, 100_000)
 	for i := range keys {

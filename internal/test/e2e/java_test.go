@@ -3,6 +3,8 @@ package e2e
 import (
 	"context"
 	"encoding/xml"
+	"errors"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,15 +17,27 @@ import (
 
 var javaModules = []string{"holdfast", "holdfast-junit", "holdfast-shedlock", "holdfast-spring-integration", "holdfast-spring-boot-starter"}
 
+// The runner does this in a phase of its own, so that TestJavaClient compiles nothing beside other tests.
+func TestJavaBuilds(t *testing.T) {
+	runMaven(t, javaProject(t), "package", "-DskipTests")
+}
+
+// javaProject returns this run's copy of clients/java, because Maven builds in place.
+func javaProject(t *testing.T) string {
+	t.Helper()
+	harness.Need(t, "java", "javac", "mvn")
+	root := filepath.Join(filepath.Dir(harness.Holdfastd.Path()), "java-suite")
+	if err := os.Mkdir(root, 0o755); !errors.Is(err, fs.ErrExist) {
+		runJavaTool(t, repoRoot, "bash", "-o", "pipefail", "-c", `tar -c --exclude=target go.mod LICENSE clients/java wire/testdata | tar -x -C "$0"`, root)
+	}
+	return filepath.Join(root, "clients/java")
+}
+
 // Run the JUnit tests of the Java client and its adapters on the system's Java, and those of the
 // client on the newest Java too, which has virtual threads.
 func TestJavaClient(t *testing.T) {
 	t.Parallel()
-	harness.Need(t, "java", "javac", "mvn")
-	root := t.TempDir()
-	runJavaTool(t, repoRoot, "bash", "-o", "pipefail", "-c", `tar -c --exclude=target go.mod LICENSE clients/java wire/testdata | tar -x -C "$0"`, root)
-	dir := filepath.Join(root, "clients/java")
-
+	dir := javaProject(t)
 	t.Run("java-system", func(t *testing.T) {
 		runMaven(t, dir, "verify", "--fail-at-end", "-DargLine="+harness.LightJVM)
 		for _, module := range javaModules {
@@ -31,6 +45,7 @@ func TestJavaClient(t *testing.T) {
 		}
 	})
 	t.Run("java-newest", func(t *testing.T) {
+		harness.FullTier(t)
 		java := harness.PinnedRuntime(t, "java-newest").Program(t, "java")
 		if err := os.RemoveAll(filepath.Join(dir, "holdfast/target/surefire-reports")); err != nil {
 			t.Fatal(err)
@@ -81,7 +96,7 @@ func runMaven(t *testing.T, dir string, args ...string) {
 // its output.
 func runJavaTool(t *testing.T, dir, command string, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Minute) // for a hang; all modules together take 5
 	defer cancel()
 	cmd := exec.CommandContext(ctx, command, args...)
 	cmd.WaitDelay = 10 * time.Second // child processes may keep the output open

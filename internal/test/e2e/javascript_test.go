@@ -17,7 +17,7 @@ import (
 func runInJSClientDir(t *testing.T, env []string, command string, args ...string) string {
 	t.Helper()
 	harness.Need(t, command)
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), hangTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, command, args...)
 	cmd.WaitDelay = 10 * time.Second // child processes may keep the output open
@@ -31,25 +31,38 @@ func runInJSClientDir(t *testing.T, env []string, command string, args ...string
 }
 
 // Type-check the sources against index.d.ts, and then index.d.ts as users see it, without Node's
-// types.
+// types. The newest TypeScript checks index.d.ts too, and the service example.
 func TestJavaScriptTypes(t *testing.T) {
 	t.Parallel()
 	harness.Need(t, "node")
 	runInJSClientDir(t, nil, "tsc", "--project", "test/types")
 	runInJSClientDir(t, nil, "tsc", "--project", "test/types/tsconfig.usage.json")
+	t.Run("newest", func(t *testing.T) {
+		node := harness.PinnedRuntime(t, "node-newest")
+		tools := filepath.Join(node.Dir(t), "tools")
+		runJSFile(t, node, jsTypesTest, "TEST_JS_TOOLS="+tools)
+		runInJSClientDir(t, nil, node.Program(t, "node"), tools+"/node_modules/typescript/bin/tsc", "--noEmit", "--strict", "--allowJs", "--checkJs",
+			"--module", "nodenext", "--types", "node", "--typeRoots", tools+"/node_modules/@types", serviceDir+"/node/main.mjs")
+	})
 }
+
+const jsTypesTest = "test/tools/types.test.js"
 
 // Run the JavaScript client's own tests: golden frames, a real node, and a cluster whose nodes fail
 // and restart.
 func TestJavaScriptClient(t *testing.T) {
 	t.Parallel()
 	for _, node := range harness.Runtimes(t, "node") {
-		t.Run(node.Name, func(t *testing.T) { runJSTests(t, node, "test/*.test.js") })
+		t.Run(node.Name, func(t *testing.T) {
+			gateUsesOldest(t, node)
+			runJSTests(t, node, "test/*.test.js")
+		})
 	}
 }
 
 // Run the tests that need the tools of tools/runtimes/package.json, Bun or Deno.
 func TestJavaScriptTools(t *testing.T) {
+	harness.FullTier(t)
 	t.Parallel()
 	node := harness.PinnedRuntime(t, "node-newest")
 	runJSTests(t, node, "test/tools/*.test.js",
@@ -64,7 +77,22 @@ func runJSTests(t *testing.T, node harness.Runtime, pattern string, env ...strin
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no files match %s: %v", pattern, err)
 	}
-	output := runInJSClientDir(t, append(env, node.PathEnv(t)), node.Program(t, "node"), append([]string{"--test"}, files...)...)
+	for _, file := range files {
+		if file == jsTypesTest {
+			continue // see TestJavaScriptTypes
+		}
+		t.Run(filepath.Base(file), func(t *testing.T) {
+			if file == "test/package.test.js" {
+				harness.FullTier(t)
+			}
+			runJSFile(t, node, file, env...)
+		})
+	}
+}
+
+func runJSFile(t *testing.T, node harness.Runtime, file string, env ...string) {
+	t.Helper()
+	output := runInJSClientDir(t, append(env, node.PathEnv(t)), node.Program(t, "node"), "--test", file)
 	if !regexp.MustCompile(`(?m)^\S+ skipped 0$`).MatchString(output) {
 		t.Errorf("tests were skipped:\n%s", output)
 	}

@@ -15,6 +15,7 @@ import (
 // The current setuptools finds nothing deprecated in the package. deploy/check builds it with the
 // system's, which is older.
 func TestPythonPackage(t *testing.T) {
+	harness.FullTier(t)
 	t.Parallel()
 	for _, name := range []string{"python-oldest", "python-newest"} {
 		t.Run(name, func(t *testing.T) {

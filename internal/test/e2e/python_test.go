@@ -15,11 +15,22 @@ import (
 	"holdfast/internal/test/harness"
 )
 
+// hangTimeout limits one file of a client's suite, or one run of a tool.
+const hangTimeout = 10 * time.Minute
+
+// gateUsesOldest leaves a suite on the newest runtime to the full tier. The gate tests conformance there.
+func gateUsesOldest(t *testing.T, runtime harness.Runtime) {
+	t.Helper()
+	if strings.HasSuffix(runtime.Name, "-newest") {
+		harness.FullTier(t)
+	}
+}
+
 // runInPythonClientDir runs a command in the Python client's directory and returns its output.
 func runInPythonClientDir(t *testing.T, env []string, command ...string) string {
 	t.Helper()
 	harness.Need(t, command[0])
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute) // for a hang; on a busy machine the free-threaded suite can take 10
+	ctx, cancel := context.WithTimeout(t.Context(), hangTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGABRT) } // makes Python print a traceback
@@ -33,23 +44,27 @@ func runInPythonClientDir(t *testing.T, env []string, command ...string) string 
 	return string(out)
 }
 
-// The system's mypy checks all Python sources. The current checkers check what users see: the
-// package, and the programs in tests/types.
+// The pinned mypy checks the sources and, with pyright, what users see: the package and the programs in
+// tests/types.
 func TestPythonTypes(t *testing.T) {
 	t.Parallel()
 	public := append([]string{"holdfast", "pytest_holdfast.py"}, pythonFiles(t, "tests/types/*.py")...)
-	t.Run("system-mypy", func(t *testing.T) {
-		runInPythonClientDir(t, nil, "mypy", "--cache-dir="+t.TempDir(), "--exclude=tests/types/", "holdfast", "tests", "../../examples/python")
-	})
 	t.Run("mypy", func(t *testing.T) {
-		mypy := harness.PinnedRuntime(t, "python-newest").Program(t, "mypy")
-		runInPythonClientDir(t, nil, append([]string{mypy, "--strict", "--cache-dir=" + t.TempDir(), "../../examples/testing/python"}, public...)...)
+		runMypy(t, append(public, "../../examples/python", "../../examples/testing/python")...)
 	})
+	t.Run("mypy-service", func(t *testing.T) { runMypy(t, serviceDir+"/python/main.py") })
+	t.Run("mypy-packaging", func(t *testing.T) { runMypy(t, "--exclude=test_", "../../tools/packages") })
 	t.Run("pyright", func(t *testing.T) {
 		python, node := harness.PinnedRuntime(t, "python-newest").Program(t, "python3"), harness.PinnedRuntime(t, "node-newest")
 		pyright := filepath.Join(node.Dir(t), "tools/node_modules/.bin/pyright")
 		runInPythonClientDir(t, []string{node.PathEnv(t)}, append([]string{pyright, "--warnings", "--pythonpath", python}, public...)...)
 	})
+}
+
+func runMypy(t *testing.T, args ...string) {
+	t.Helper()
+	mypy := harness.PinnedRuntime(t, "python-newest").Program(t, "mypy")
+	runInPythonClientDir(t, nil, append([]string{mypy, "--strict", "--cache-dir=" + t.TempDir()}, args...)...)
 }
 
 // Run the Python client's own tests: golden frames, the sync and asyncio clients against a real
@@ -59,7 +74,10 @@ func TestPythonClient(t *testing.T) {
 	frameworks := pythonFiles(t, frameworkTests)
 	files := slices.DeleteFunc(pythonFiles(t, "tests/test*.py"), func(file string) bool { return slices.Contains(frameworks, file) })
 	for _, python := range harness.Runtimes(t, "python") {
-		t.Run(python.Name, func(t *testing.T) { runPythonTests(t, python, files) })
+		t.Run(python.Name, func(t *testing.T) {
+			gateUsesOldest(t, python)
+			runPythonTests(t, python, files)
+		})
 	}
 }
 
@@ -82,7 +100,10 @@ func TestPythonFrameworks(t *testing.T) {
 		if python.System() || python.Name == "python-free-threaded" { // gevent needs the GIL
 			continue
 		}
-		t.Run(python.Name, func(t *testing.T) { runPythonTests(t, python, files) })
+		t.Run(python.Name, func(t *testing.T) {
+			gateUsesOldest(t, python)
+			runPythonTests(t, python, files)
+		})
 	}
 }
 
@@ -91,16 +112,19 @@ func runPythonTests(t *testing.T, python harness.Runtime, files []string) {
 	if len(files) == 0 {
 		t.Fatal("no test files")
 	}
-	command := []string{python.Program(t, "python3"), "-X", "dev", "-m", "unittest"}
-	for _, file := range files {
-		command = append(command, strings.TrimSuffix(filepath.Base(file), ".py"))
-	}
+	program := python.Program(t, "python3")
 	tests, err := filepath.Abs(filepath.Join(repoRoot, "clients/python/tests"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if output := runInPythonClientDir(t, []string{"PYTHONPATH=" + tests}, command...); strings.Contains(output, "skipped=") {
-		t.Errorf("tests were skipped:\n%s", output)
+	for _, file := range files {
+		module := strings.TrimSuffix(filepath.Base(file), ".py")
+		t.Run(module, func(t *testing.T) {
+			output := runInPythonClientDir(t, []string{"PYTHONPATH=" + tests}, program, "-X", "dev", "-m", "unittest", module)
+			if strings.Contains(output, "skipped=") {
+				t.Errorf("tests were skipped:\n%s", output)
+			}
+		})
 	}
 }
 

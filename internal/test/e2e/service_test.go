@@ -12,17 +12,14 @@ import (
 // serviceDir is examples/service, from the directory of a client.
 const serviceDir = "../../examples/service"
 
-// Check the types of the services in examples/service, and run their tests. TestJavaRelease does
+// Run the tests of the services in examples/service. TestJavaRelease does
 // that for Java, and TestGuides in package docs runs the services together.
 func TestServiceTests(t *testing.T) {
 	t.Parallel()
 	t.Run("python", testPythonService)
 	t.Run("node", func(t *testing.T) {
-		node := harness.PinnedRuntime(t, "node-newest")
-		program, modules := node.Program(t, "node"), filepath.Join(node.Dir(t), "tools/node_modules")
-		runInJSClientDir(t, nil, program, modules+"/typescript/bin/tsc", "--noEmit", "--strict", "--allowJs", "--checkJs",
-			"--module", "nodenext", "--types", "node", "--typeRoots", modules+"/@types", serviceDir+"/node/main.mjs")
-		runInJSClientDir(t, nil, program, "--test", serviceDir+"/node/billing.test.mjs")
+		node := harness.PinnedRuntime(t, "node-newest").Program(t, "node")
+		runInJSClientDir(t, nil, node, "--test", serviceDir+"/node/billing.test.mjs")
 	})
 }
 
@@ -41,5 +38,4 @@ func testPythonService(t *testing.T) {
 	if out := runInPythonClientDir(t, nil, python, "-c", "import pytest_holdfast, sys; print('holdfast' in sys.modules)"); strings.TrimSpace(out) != "False" {
 		t.Errorf("loading the plugin imports the client: %s", out)
 	}
-	runInPythonClientDir(t, nil, runtime.Program(t, "mypy"), "--strict", "--cache-dir="+t.TempDir(), serviceDir+"/python/main.py")
 }

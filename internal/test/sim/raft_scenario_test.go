@@ -16,11 +16,13 @@ import (
 	"holdfast/internal/node/feed"
 	"holdfast/internal/quorum"
 	"holdfast/internal/replica"
+	"holdfast/internal/test/harness"
 )
 
 // TestRaftScenarios runs scripted scenarios for properties that random faults cannot check, each
 // with several seeds.
 func TestRaftScenarios(t *testing.T) {
+	harness.Slow(t)
 	for _, name := range slices.Sorted(maps.Keys(raftScenarios)) {
 		play := raftScenarios[name]
 		t.Run(name, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/internal/locks"
+	"holdfast/internal/test/harness"
 )
 
 // randomRows returns n shuffled rows with many ties in every sort column.
@@ -71,6 +72,7 @@ func referenceCompare(column string, a, b *locks.Row) int {
 // Paging forwards from the start or backwards from the end returns every matching row once, in the
 // reference order and with the right index.
 func TestPagesOfEveryOrder(t *testing.T) {
+	harness.Slow(t)
 	for seed := range uint64(3) {
 		rows := randomRows(333, seed)
 		for i := range Columns {

@@ -3,6 +3,7 @@
 package conformance
 
 import (
+	"slices"
 	"sync"
 	"testing"
 
@@ -10,7 +11,7 @@ import (
 )
 
 // The Python, JavaScript and Java clients pass the rules too, including the recommended ones, the
-// first two on every runtime. Python's threaded API shares all but its call layer with the asyncio
+// first two on every runtime, or in the gate on the newest. Python's threaded API shares all but its call layer with the asyncio
 // API, so it runs only some rules.
 func TestOtherLanguages(t *testing.T) {
 	const (
@@ -18,22 +19,31 @@ func TestOtherLanguages(t *testing.T) {
 		javascript = "../../../../clients/js/test/driver.js"
 		javaTests  = "../../../../clients/java/holdfast/src/test/java/holdfast/"
 	)
-	for _, r := range harness.Runtimes(t, "python") { // -S skips site imports, for a faster start
+	for _, r := range runtimes(t, "python") { // -S skips site imports, for a faster start
 		t.Run(r.Name+"-asyncio", func(t *testing.T) { checkDriver(t, nil, r.Program(t, "python3"), "-S", python) })
 		t.Run(r.Name+"-threads", func(t *testing.T) {
 			checkDriver(t, []string{"6", "11", "16", "17", "18"}, r.Program(t, "python3"), "-S", python, "--sync")
 		})
 	}
-	for _, r := range harness.Runtimes(t, "node") {
+	for _, r := range runtimes(t, "node") {
 		t.Run(r.Name, func(t *testing.T) { checkDriver(t, nil, r.Program(t, "node"), javascript) })
 	}
-	t.Run("bun", func(t *testing.T) { checkDriver(t, nil, harness.PinnedRuntime(t, "bun").Program(t, "bun"), javascript) })
+	t.Run("bun", func(t *testing.T) {
+		harness.FullTier(t)
+		checkDriver(t, nil, harness.PinnedRuntime(t, "bun").Program(t, "bun"), javascript)
+	})
 	t.Run("deno", func(t *testing.T) {
+		harness.FullTier(t)
 		checkDriver(t, nil, harness.PinnedRuntime(t, "deno").Program(t, "deno"), "run", "--allow-all", "--no-lock", javascript)
 	})
 	t.Run("java", func(t *testing.T) {
 		checkDriver(t, nil, harness.JavaCommand(t, "holdfast.Driver", javaTests+"Driver.java", javaTests+"Json.java")...)
 	})
+}
+
+// runtimes leaves out the oldest in the gate, which runs the client's own suite there.
+func runtimes(t *testing.T, family string) []harness.Runtime {
+	return slices.DeleteFunc(harness.Runtimes(t, family), func(r harness.Runtime) bool { return harness.InGate() && r.Name == family+"-oldest" })
 }
 
 // machine is shared by the drivers that are tested side by side, except while one is retested.

@@ -9,5 +9,5 @@ import (
 )
 
 // The rules themselves run only with the build tag faults, against the Go client and against faulty
-// clients. They depend on timing, so `make test-all` gives them a stage of their own.
+// clients. They depend on timing, so the gate and the full tier give them a stage of their own.
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-var depth = flag.Int("depth", 3, "the number of outside events in each enumerated history")
+var depth = flag.Int("depth", 3, "the number of outside events in each enumerated history; one less with -short")
 
 var platforms = map[string]Platform{
 	"Linux":   {AwaitsDaemons: true, HasSignals: true},
@@ -47,13 +47,17 @@ func allOptions(p Platform) map[string]*Options {
 // TestEveryOrderOfEvents places -depth outside events at every instant and in every order with
 // the pending ones. After the last, time passes without an extension until nothing happens any more.
 func TestEveryOrderOfEvents(t *testing.T) {
+	events := *depth
+	if testing.Short() {
+		events--
+	}
 	for name, platform := range platforms {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			states, failures := 0, map[string]bool{}
 			for flags, o := range allOptions(platform) {
 				s := search{budgets: map[uint64]int{}}
-				if violation := s.visit(new(newWorld(o)), *depth); violation != "" && !failures[violation] {
+				if violation := s.visit(new(newWorld(o)), events); violation != "" && !failures[violation] {
 					failures[violation] = true
 					t.Errorf("%s\n%s\n%s", violation, flags, strings.Join(s.path, ", "))
 				}

@@ -111,6 +111,7 @@ func TestForwardedProto(t *testing.T) {
 // Every entrance counts guesses for the client's real address. After 20 it is blocked, except for a
 // token that it has used before. Other addresses are not affected.
 func TestGuesses(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := startCluster(t, false, trustedProxies)
 	for i, to := range []*harness.Server{c.active, c.standby} {

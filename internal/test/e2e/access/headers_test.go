@@ -58,6 +58,7 @@ func foreignOrigins(n *harness.Server) []string {
 // A page can make a change only from the node's own origin or a trusted one, although its browser
 // sends the cookie.
 func TestChangesFromOtherOrigins(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := startCluster(t, false, "HOLDFAST_TRUSTED_ORIGINS="+trustedOrigin)
 	signIn := signInOperation
@@ -111,6 +112,7 @@ func TestReadsFromOtherOrigins(t *testing.T) {
 
 // Only a node can sign a request as forwarded, which would exempt it from the origin check.
 func TestForwardedHeaderFromAClient(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := startCluster(t, false)
 	header := tokenHeader(operator)
@@ -142,6 +144,7 @@ func TestTokenInTheWrongPlace(t *testing.T) {
 
 // While authentication is off, every route refuses a name that the node does not know as its own.
 func TestUnknownHost(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := startCluster(t, false, "HOLDFAST_TOKENS_FILE=", "HOLDFAST_ALLOWED_HOSTS=allowed.test")
 	var refused []http.Header

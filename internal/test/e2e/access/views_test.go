@@ -38,6 +38,7 @@ var shownToOperators = map[string][]string{
 // No view shows a key, its owners or its values to a token of other keys, a fencing token or a ticket
 // to anyone but an operator, or a secret to anyone.
 func TestViewsHide(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := startCluster(t, false, "HOLDFAST_AUTH_TOKEN="+clientToken)
 	f := c.shared

@@ -41,6 +41,7 @@ var (
 
 // The README's code blocks work in a fresh copy of the repository, and its jobs take turns.
 func TestReadmeCommands(t *testing.T) {
+	harness.FullTier(t) // it builds the programs
 	t.Parallel()
 	harness.NeedRoot(t, "a network namespace for the default ports")
 	harness.Need(t, "git", "make", "curl")
