@@ -9,8 +9,17 @@ import (
 	"testing"
 )
 
-// SlowFailureDetection keeps a busy machine from causing a failover in priority mode.
-const SlowFailureDetection = "HOLDFAST_SUSPICION=30s"
+// Failure-detection timeouts. Unless it is set, the start grace is twice as long.
+const (
+	// LongFailureTimeout is that of a test cluster, so that a stall of the machine causes no failover.
+	LongFailureTimeout = "HOLDFAST_SUSPICION=5s"
+
+	// DefaultFailureTimeout restores the server's own, for a test of a silent node or of that default.
+	DefaultFailureTimeout = "HOLDFAST_SUSPICION=1s"
+
+	// SlowFailureDetection is for a test in priority mode that waits for no silent or missing node.
+	SlowFailureDetection = "HOLDFAST_SUSPICION=30s"
+)
 
 // Cluster describes the nodes n1, n2 and so on. A test may change the fields before it starts them.
 type Cluster struct {
@@ -28,7 +37,8 @@ type Node struct {
 	Env                  []string // overrides Cluster.Env
 }
 
-// NewCluster describes a cluster of Holdfastd on reserved ports, without starting it.
+// NewCluster describes a cluster of Holdfastd on reserved ports, without starting it. It has
+// LongFailureTimeout unless env sets another.
 func NewCluster(t testing.TB, size int, env ...string) *Cluster {
 	t.Helper()
 	c := &Cluster{Program: Holdfastd, Scheme: "http", Env: env}
@@ -50,6 +60,7 @@ func (c *Cluster) Settings(n *Node) []string {
 		"HOLDFAST_HTTP_ADDR=" + n.HTTPAddr,
 		"HOLDFAST_PEERS=" + strings.Join(peers, ","),
 		"HOLDFAST_CLUSTER_SECRET=a-secret-for-tests",
+		LongFailureTimeout,
 	}, c.Env, n.Env)
 }
 
