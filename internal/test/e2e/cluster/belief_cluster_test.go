@@ -49,7 +49,7 @@ func startRelayedCluster(t *testing.T, rnd *rand.Rand, d draws) *relayedCluster 
 // settings returns the environment that all nodes share.
 func (d draws) settings() []string {
 	// Without failback, the node that a fault hits still has the role that the test has seen.
-	env := []string{noFailback, "HOLDFAST_SUSPICION=1s"}
+	env := []string{noFailback, harness.DefaultFailureTimeout}
 	switch d["mode"] {
 	case "single":
 		env = append(env, "HOLDFAST_PEERS=", "HOLDFAST_CLUSTER_SECRET=")
@@ -58,7 +58,7 @@ func (d draws) settings() []string {
 	default:
 		env = append(env, "HOLDFAST_REPLICATION="+d["mode"])
 		if !d.on("lossy") {
-			env = append(env, longFailureTimeout) // a stall of the machine must not act as a partition
+			env = append(env, harness.LongFailureTimeout) // a stall of the machine must not act as a partition
 		}
 	}
 	if d.on("small-limits") {

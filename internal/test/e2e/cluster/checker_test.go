@@ -16,6 +16,7 @@ import (
 // The checker detects a violation of each guarantee, and accepts the same history if a declared
 // fault window excuses it.
 func TestChecker(t *testing.T) {
+	harness.Slow(t)
 	const lease = time.Hour
 	hold := func(token uint64, asked, granted, ended instant) *grantRecord {
 		return &grantRecord{client: "c", key: "k", token: token, lease: lease, hasTicket: true, sentAt: asked, grantedAt: granted, releasedAt: ended}
@@ -83,6 +84,7 @@ func TestChecker(t *testing.T) {
 // An acquire counts as queued only if the probe behind it gets "not the holder" first. A node that
 // steps down redirects both requests, in either order.
 func TestProbeConfirmsQueuePosition(t *testing.T) {
+	harness.Slow(t)
 	notHolder := wire.Reply{Op: wire.OpRelease, Status: wire.StatusNone, ID: 2}
 	probeMoved := wire.Reply{Op: wire.OpRelease, Status: wire.StatusMoved, ID: 2}
 	acquireMoved := wire.Reply{Op: wire.OpAcquire, Status: wire.StatusMoved, ID: 1}

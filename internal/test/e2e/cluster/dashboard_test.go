@@ -20,6 +20,7 @@ const (
 // links to the other nodes. The page of the standby that takes over updates by itself and shows the
 // same locks.
 func TestDashboardThroughAFailover(t *testing.T) {
+	harness.FullTier(t)
 	t.Parallel()
 	s := startCluster(t, 3)
 	n1, n2 := s.nodes[0], s.nodes[1]

@@ -85,6 +85,7 @@ func exampleFaults() map[string]func(*gateway) {
 // The examples that people copy neither hang, nor claim a lock that they do not hold, nor leave one
 // held that they could have released. gateway.await checks the first two all the time.
 func TestExamplesUnderFaults(t *testing.T) {
+	harness.FullTier(t)
 	t.Parallel()
 	ran := 0
 	for _, file := range []string{"nginx.conf", "haproxy.cfg"} {
@@ -248,6 +249,7 @@ func suspendWaiters(g *gateway) {
 
 // One URL is enough: through nginx, holders keep their locks across a rolling restart and a killed leader.
 func TestLocksSurviveBehindOneURL(t *testing.T) {
+	harness.FullTier(t)
 	t.Parallel()
 	g := startGateway(t, "nginx.conf", cliJob, lockScript, browserPage)
 	g.lease = "60"
@@ -272,6 +274,7 @@ func TestLocksSurviveBehindOneURL(t *testing.T) {
 
 // HAProxy ends a request that waits at a frozen node, also for a client that has no timeout.
 func TestHAProxyLeavesAFrozenNode(t *testing.T) {
+	harness.FullTier(t)
 	t.Parallel()
 	g := startGateway(t, "haproxy.cfg")
 	acquire := func() (status int, err error) { // its timeout is shorter than any of HAProxy's and the node's

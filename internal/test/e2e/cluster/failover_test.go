@@ -137,7 +137,7 @@ func TestNoActiveIsKnown(t *testing.T) {
 // for a failure of its peers.
 func TestPauseAStandby(t *testing.T) {
 	t.Parallel()
-	s := startCluster(t, 3)
+	s := startCluster(t, 3, harness.DefaultFailureTimeout)
 	n1, n2 := s.nodes[0], s.nodes[1]
 	l := startLoad(t, s, time.Minute)
 	mark := n1.proc.Log.Mark()

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"holdfast/internal/test/faulty"
+	"holdfast/internal/test/harness"
 )
 
 // relayFaults are seeded faults that only show in real processes.
@@ -34,6 +35,7 @@ var linearFaults = []struct{ name, file, old, changed, keys string }{
 
 // Running the faults takes minutes, so this test reports sooner that one no longer applies to the code.
 func TestEveryFaultApplies(t *testing.T) {
+	harness.Slow(t)
 	for _, f := range relayFaults {
 		faulty.Overlay(t, filepath.Join("../../../..", f.file), f.old, f.changed)
 	}

@@ -54,7 +54,7 @@ func TestWaitersSurviveACrashWhoseDropsAreStaggered(t *testing.T) {
 			t.Run(mode+"/"+route, func(t *testing.T) {
 				t.Parallel()
 				const token, waiters = "an-auth-token-for-tests", 4
-				s := newCluster(t, 3, "HOLDFAST_CLUSTER_MODE="+mode, noFailback, longFailureTimeout,
+				s := newCluster(t, 3, "HOLDFAST_CLUSTER_MODE="+mode, noFailback,
 					"HOLDFAST_NATIVE_STANDBY=forward", "HOLDFAST_AUTH_TOKEN="+token,
 					fmt.Sprint("HOLDFAST_MAX_WAITERS_PER_KEY=", waiters), "HOLDFAST_MAX_CONNECTIONS_PER_ADDRESS=100")
 				s.httpClient.Transport = authRoundTripper{s.httpClient.Transport, token}

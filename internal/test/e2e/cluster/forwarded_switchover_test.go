@@ -23,7 +23,7 @@ func TestSwitchoverBehindAForwardingStandby(t *testing.T) {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
 			const token = "an-auth-token-for-tests"
-			s := newCluster(t, 3, "HOLDFAST_CLUSTER_MODE="+mode, noFailback, longFailureTimeout,
+			s := newCluster(t, 3, "HOLDFAST_CLUSTER_MODE="+mode, noFailback,
 				"HOLDFAST_NATIVE_STANDBY=forward", "HOLDFAST_HTTP_STANDBY=forward", "HOLDFAST_AUTH_TOKEN="+token,
 				"HOLDFAST_MAX_WAITERS_PER_KEY=1", "HOLDFAST_MAX_CONNECTIONS_PER_ADDRESS=100", "HOLDFAST_MAX_REQUESTS_PER_ADDRESS=1000")
 			s.httpClient.Transport = authRoundTripper{s.httpClient.Transport, token}

@@ -196,6 +196,7 @@ func gapRounds() int {
 // cluster and a function that triggers the change.
 func (b gapLimits) measure(t *testing.T, from, to int, setup func(t *testing.T) (*testCluster, func())) {
 	t.Helper()
+	harness.Slow(t) // skipped rounds would leave no gap to check
 	var gaps []time.Duration
 	for i := range gapRounds() {
 		t.Run(strconv.Itoa(i+1), func(t *testing.T) {
@@ -223,7 +224,7 @@ func TestGapAfterAKill(t *testing.T) {
 func TestGapAfterAPause(t *testing.T) {
 	t.Parallel()
 	gapLimits{worst: 1500 * time.Millisecond}.measure(t, 0, 1, func(t *testing.T) (*testCluster, func()) {
-		s := startCluster(t, 3, fastFailback)
+		s := startCluster(t, 3, harness.DefaultFailureTimeout, fastFailback)
 		return s, s.nodes[0].pause
 	})
 }

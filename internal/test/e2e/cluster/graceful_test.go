@@ -100,7 +100,7 @@ func TestStopAStandby(t *testing.T) {
 func TestStopTheLastNode(t *testing.T) {
 	t.Parallel()
 	const waiters = 1000
-	s := newCluster(t, 2, "HOLDFAST_START_GRACE=1100ms")
+	s := newCluster(t, 2, harness.DefaultFailureTimeout, "HOLDFAST_START_GRACE=1100ms")
 	n := s.nodes[0]
 	n.start()
 	n.awaitRole("active")
@@ -138,7 +138,7 @@ func TestStopTheLastNode(t *testing.T) {
 // failback.
 func TestStopWhileTheSuccessorHangs(t *testing.T) {
 	t.Parallel()
-	s := startCluster(t, 3, fastFailback)
+	s := startCluster(t, 3, harness.DefaultFailureTimeout, fastFailback)
 	l := startLoad(t, s, time.Minute)
 	s.nodes[1].pause()
 	began, mark := time.Now(), s.nodes[2].proc.Log.Mark()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/client"
+	"holdfast/internal/test/harness"
 	"holdfast/internal/web/browsertest"
 )
 
@@ -19,8 +20,9 @@ const pictureLoadTime = 90 * time.Second
 
 // With -screenshots, this takes the pictures in docs/images.
 func TestBusyClusterIsHealthy(t *testing.T) {
+	harness.FullTier(t)
 	t.Parallel()
-	active := startCluster(t, 3, noFailback, longFailureTimeout).nodes[0] // in Raft mode, a busy disk would degrade it
+	active := startCluster(t, 3, noFailback).nodes[0] // in Raft mode, a busy disk would degrade it
 	tab := browsertest.Open(t, active.url())
 	ctx, cancel := context.WithCancel(t.Context())
 	var jobs sync.WaitGroup

@@ -109,6 +109,7 @@ func checkLinearizable(history []porcupine.Operation) (porcupine.CheckResult, po
 }
 
 func TestLockModel(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	for want, histories := range map[porcupine.CheckResult]map[string][]observation{
 		porcupine.Ok: {

@@ -177,6 +177,7 @@ func (l *recordedLoad) recordSemaphore(key string, step semaphoreStep, sent, ans
 }
 
 func TestSemaphoreModel(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	grant := func(token uint64, limit, slot int, value string) semaphoreStep {
 		return semaphoreStep{status: "granted", permit: permit{token, limit, slot, value}, resize: slot != 0}

@@ -88,7 +88,7 @@ func TestFlappingLink(t *testing.T) {
 // accept the new link: if it kept the old one, it would soon declare a live peer dead.
 func TestHalfOpenLink(t *testing.T) {
 	t.Parallel()
-	p := newProxiedCluster(t, 2, "HOLDFAST_SUSPICION=5s", "HOLDFAST_START_GRACE=6s")
+	p := newProxiedCluster(t, 2)
 	p.start()
 	l := startLoad(t, p.testCluster, time.Minute)
 	for i := range p.nodes {

@@ -43,7 +43,7 @@ func TestRollingRestartKeepsTheHistory(t *testing.T) {
 	for _, mode := range []string{"priority", "raft"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			s := newCluster(t, 3, "HOLDFAST_CLUSTER_MODE="+mode, noFailback, longFailureTimeout, "HOLDFAST_AUTH_TOKEN="+token,
+			s := newCluster(t, 3, "HOLDFAST_CLUSTER_MODE="+mode, noFailback, "HOLDFAST_AUTH_TOKEN="+token,
 				"HOLDFAST_HTTP_STANDBY=forward", "HOLDFAST_NATIVE_STANDBY=forward", "HOLDFAST_MAX_CONNECTIONS_PER_ADDRESS=100")
 			if mode == "raft" {
 				s.assignDataDirs()

@@ -115,7 +115,8 @@ type netnsCluster struct {
 	nodeNamespaces  []*netNamespace
 }
 
-// newNetnsCluster configures a cluster of n nodes without starting them.
+// newNetnsCluster configures a cluster of n nodes without starting them. A partition silences nodes, so
+// it has the default failure-detection timeout.
 func newNetnsCluster(t *testing.T, n int, env ...string) *netnsCluster {
 	t.Helper()
 	harness.NeedRoot(t, "network namespaces")
@@ -136,7 +137,7 @@ func newNetnsCluster(t *testing.T, n int, env ...string) *netnsCluster {
 		ns.runCommand("", "ip", "link", "set", "eth0", "up")
 		w.nodeNamespaces, hosts = append(w.nodeNamespaces, ns), append(hosts, host)
 	}
-	w.testCluster = newClusterAt(t, hosts, env...)
+	w.testCluster = newClusterAt(t, hosts, append([]string{harness.DefaultFailureTimeout}, env...)...)
 	w.testCluster.dial = hub.dial
 	for i, member := range w.nodes {
 		member.startCommand = w.nodeNamespaces[i].startCommand

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -47,7 +48,7 @@ type node struct {
 }
 
 // newCluster configures a cluster of n nodes without starting them. env holds additional settings
-// for every node.
+// for every node. Unless it sets a failure-detection timeout, the cluster has a long one.
 func newCluster(t *testing.T, n int, env ...string) *testCluster {
 	t.Helper()
 	return newClusterAt(t, reserveHosts(t, n), env...)
@@ -62,6 +63,13 @@ func reserveHosts(t *testing.T, n int) (hosts []string) {
 
 // newClusterAt is like newCluster, with the nodes at the given IP addresses.
 func newClusterAt(t *testing.T, hosts []string, env ...string) *testCluster {
+	if test, _, _ := strings.Cut(t.Name(), "/"); !slices.Contains(sample, test) {
+		harness.Slow(t)
+	}
+	if !slices.ContainsFunc(env, func(setting string) bool { return strings.HasPrefix(setting, "HOLDFAST_SUSPICION=") }) {
+		// The default start grace would delay a start without one of the nodes by 10 s.
+		env = append([]string{harness.LongFailureTimeout, "HOLDFAST_START_GRACE=6s"}, env...)
+	}
 	s := &testCluster{t: t, rand: testseed.Rand(t), dial: (&net.Dialer{}).DialContext}
 	transport := &http.Transport{
 		DialContext:       func(ctx context.Context, network, addr string) (net.Conn, error) { return s.dial(ctx, network, addr) },
@@ -79,6 +87,14 @@ func newClusterAt(t *testing.T, hosts []string, env ...string) *testCluster {
 		}, env...)
 	}
 	return s
+}
+
+// failureTimeout returns the setting for a case in which a node falls silent, or in which none does.
+func failureTimeout(silence bool) string {
+	if silence {
+		return harness.DefaultFailureTimeout
+	}
+	return harness.LongFailureTimeout
 }
 
 // peerList returns the default value of HOLDFAST_PEERS.

@@ -27,7 +27,7 @@ var screenshotDir = flag.String("screenshots", "", "directory for screenshots of
 func inBothModes(t *testing.T, test func(t *testing.T, s *testCluster, active *node), env ...string) {
 	t.Run("priority", func(t *testing.T) {
 		t.Parallel()
-		s := startCluster(t, 3, append(env, noFailback, longFailureTimeout)...)
+		s := startCluster(t, 3, append(env, noFailback)...)
 		test(t, s, s.nodes[0])
 	})
 	t.Run("raft", func(t *testing.T) {
@@ -100,6 +100,7 @@ func stageIncident(active *node) {
 
 // Each question of an on-call engineer is answered by a page that is one click from the overview.
 func TestOnCallQuestions(t *testing.T) {
+	harness.FullTier(t)
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, _ *testCluster, active *node) {
 		stageIncident(active)

@@ -26,7 +26,7 @@ func TestOneAddressSurvivesAFailure(t *testing.T) {
 		for failure, fail := range map[string]func(*node){"kill": (*node).kill, "pause": (*node).pause} {
 			t.Run(way+"/"+failure, func(t *testing.T) {
 				t.Parallel()
-				s := newCluster(t, 3)
+				s := newCluster(t, 3, failureTimeout(failure == "pause"))
 				addr := s.nodes[0].nativeAddr()
 				if way == "relay" {
 					addr = s.nodes[2].nativeAddr()

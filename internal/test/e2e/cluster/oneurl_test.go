@@ -135,7 +135,7 @@ func TestRunThroughOneURL(t *testing.T) {
 	for name, fault := range faults {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := startHiddenCluster(t)
+			s := startHiddenCluster(t, failureTimeout(strings.HasPrefix(name, "frozen")))
 			proxy := newRoundRobin(s, 1)
 			proxy.Start()
 			holder := startRunJob(t, proxy.URL, "18s")
@@ -162,7 +162,7 @@ func TestRunThroughOneURL(t *testing.T) {
 // A job whose only route is a frozen standby ends before its lock passes to another client.
 func TestRunThroughOneURLStopsBeforeItsLockIsLost(t *testing.T) {
 	t.Parallel()
-	s := startHiddenCluster(t, longFailureTimeout)
+	s := startHiddenCluster(t)
 	job := startRunJob(t, s.nodes[1].url(), "6s")
 	job.awaitCommand()
 	s.nodes[1].pause()
@@ -178,7 +178,7 @@ func TestRunThroughOneURLStopsBeforeItsLockIsLost(t *testing.T) {
 // The CLI needs only an HTTPS URL with a base path, and an auth token.
 func TestCLIThroughOneURL(t *testing.T) {
 	t.Parallel()
-	s := startHiddenCluster(t, longFailureTimeout, "HOLDFAST_BASE_PATH=/locks", "HOLDFAST_AUTH_TOKEN=a-token-for-this-test")
+	s := startHiddenCluster(t, "HOLDFAST_BASE_PATH=/locks", "HOLDFAST_AUTH_TOKEN=a-token-for-this-test")
 	proxy := newRoundRobin(s, 1)
 	proxy.StartTLS()
 	ca := filepath.Join(t.TempDir(), "ca.pem")
@@ -266,7 +266,7 @@ func TestRedirectThatLeadsNowhere(t *testing.T) {
 // when the leader freezes, instead of answering pings for it.
 func TestBrowserAtAStandby(t *testing.T) {
 	t.Parallel()
-	s := startHiddenCluster(t)
+	s := startHiddenCluster(t, harness.DefaultFailureTimeout)
 	standby := s.nodes[1]
 	socket, _ := webtest.DialSocket(t, func() (net.Conn, error) { return s.dial(t.Context(), "tcp", standby.host+":"+httpPort) }, nil)
 	defer socket.CloseNow()

@@ -30,7 +30,7 @@ func TestWrongPeerAddress(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newCluster(t, 2)
+			s := newCluster(t, 2, harness.DefaultFailureTimeout)
 			n, peer := s.nodes[0], s.nodes[1]
 			peer.setEnv("HOLDFAST_PEERS", "")
 			peer.setEnv("HOLDFAST_CLUSTER_SECRET", "")

@@ -18,16 +18,12 @@ import (
 const (
 	raftMode   = "HOLDFAST_CLUSTER_MODE=raft"
 	noFailback = "HOLDFAST_PREEMPT=false"
-
-	// longFailureTimeout is a long failure-detection timeout, so that a stall of the test machine causes
-	// no election.
-	longFailureTimeout = "HOLDFAST_SUSPICION=5s"
 )
 
 // startRaft starts a cluster in Raft mode and returns it with its leader.
 func startRaft(t *testing.T, n int, env ...string) (*testCluster, *node) {
 	t.Helper()
-	s := newCluster(t, n, append([]string{raftMode, noFailback, longFailureTimeout}, env...)...)
+	s := newCluster(t, n, append([]string{raftMode, noFailback}, env...)...)
 	s.assignDataDirs()
 	return s, s.startStoppedNodes()
 }

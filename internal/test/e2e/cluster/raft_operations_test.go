@@ -72,7 +72,7 @@ func TestRaftGracefulStopAndFailback(t *testing.T) {
 
 func TestRaftMembership(t *testing.T) {
 	t.Parallel()
-	s := newCluster(t, 4, raftMode, noFailback, longFailureTimeout)
+	s := newCluster(t, 4, raftMode, noFailback)
 	s.assignDataDirs()
 	all := s.nodes
 	s.nodes = all[:3]
@@ -130,7 +130,7 @@ func TestRaftMembership(t *testing.T) {
 func TestRaftMigration(t *testing.T) {
 	t.Parallel()
 	const keys, downtime = 5000, 2 * time.Second
-	s := newCluster(t, 3, "HOLDFAST_JOURNAL=always", longFailureTimeout)
+	s := newCluster(t, 3, "HOLDFAST_JOURNAL=always")
 	s.assignDataDirs()
 	s.start()
 	lock := s.nodes[0].acquireTimedLock("k")
@@ -198,7 +198,7 @@ func TestRaftRefusesMixedModes(t *testing.T) {
 	s, leader := startRaft(t, 3)
 	lock, stray := leader.acquireTimedLock("k"), s.nodes[0]
 	stray.stop()
-	stray.env = append(stray.env, "HOLDFAST_CLUSTER_MODE=priority", "HOLDFAST_DATA_DIR="+t.TempDir(), "HOLDFAST_SUSPICION=1s", "HOLDFAST_START_GRACE=1100ms")
+	stray.env = append(stray.env, "HOLDFAST_CLUSTER_MODE=priority", "HOLDFAST_DATA_DIR="+t.TempDir(), harness.DefaultFailureTimeout, "HOLDFAST_START_GRACE=1100ms")
 	stray.start()
 	for _, n := range s.nodes {
 		n.awaitLog("set HOLDFAST_CLUSTER_MODE alike")

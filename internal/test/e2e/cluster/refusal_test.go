@@ -211,7 +211,7 @@ func TestNodeWithWrongSecretStaysInactive(t *testing.T) {
 // both sides report the possible split brain.
 func TestSeparateClusterIsReported(t *testing.T) {
 	t.Parallel()
-	s := newCluster(t, 3)
+	s := newCluster(t, 3, harness.DefaultFailureTimeout)
 	stranger := s.nodes[2]
 	stranger.setEnv("HOLDFAST_CLUSTER_SECRET", "another-secret-for-tests")
 	stranger.start()

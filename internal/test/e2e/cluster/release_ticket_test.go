@@ -11,7 +11,7 @@ func TestReleaseByTicketAfterFailover(t *testing.T) {
 	for mode, start := range map[string]func(*testing.T) (*testCluster, *node){
 		"raft": func(t *testing.T) (*testCluster, *node) { return startRaft(t, 3, grace) },
 		"priority": func(t *testing.T) (*testCluster, *node) {
-			s := startCluster(t, 2, grace, "HOLDFAST_REPLICATION=ack", longFailureTimeout)
+			s := startCluster(t, 2, grace, "HOLDFAST_REPLICATION=ack")
 			return s, s.nodes[0]
 		},
 	} {

@@ -34,7 +34,7 @@ func TestStartInEveryOrder(t *testing.T) {
 // the start grace period. It fails back when the first node starts.
 func TestStartWithoutTheFirst(t *testing.T) {
 	t.Parallel()
-	s := newCluster(t, 3, fastFailback)
+	s := newCluster(t, 3, harness.DefaultFailureTimeout, fastFailback)
 	s.nodes[2].start()
 	s.nodes[1].start()
 	s.awaitStable(s.nodes[1])
