@@ -47,7 +47,8 @@ func TestSuccessorFetchesWhatItLacks(t *testing.T) {
 // delayed fragments.
 func TestCrashOverSlowLinks(t *testing.T) {
 	t.Parallel()
-	p := newProxiedCluster(t, 3, "HOLDFAST_REPLICATION=ack")
+	// Behind a proxy, a crash shows only as silence.
+	p := newProxiedCluster(t, 3, harness.DefaultFailureTimeout, "HOLDFAST_REPLICATION=ack")
 	p.start()
 	p.setJitter(20 * time.Millisecond)
 	l := startLoad(t, p.testCluster, time.Minute)
@@ -60,7 +61,7 @@ func TestCrashOverSlowLinks(t *testing.T) {
 // is no failover, nothing is lost, and no client sees an error.
 func TestFlappingLink(t *testing.T) {
 	t.Parallel()
-	p := newProxiedCluster(t, 3)
+	p := newProxiedCluster(t, 3, harness.DefaultFailureTimeout)
 	p.start()
 	n1, n2 := p.nodes[0], p.nodes[1]
 	l := startLoad(t, p.testCluster, time.Minute)
