@@ -16,8 +16,8 @@ import (
 // slot numbers, and the current CLI reads it.
 func TestHistoryInAMixedCluster(t *testing.T) {
 	lacksSlots := func(v version) bool { return v.hasWeights() && !v.hasSource("internal/web/ui/slots.go") }
-	forReleasesWhere(t, lacksSlots, func(t *testing.T, released version) {
-		nodes := newCluster(t, ackMode, "HOLDFAST_CLUSTER_SECRET=a-secret-for-tests", "HOLDFAST_SUSPICION=5s")
+	forReleases(t, lastInGate(releasesWhere(lacksSlots)), func(t *testing.T, released version) {
+		nodes := newCluster(t, ackMode, "HOLDFAST_CLUSTER_SECRET=a-secret-for-tests")
 		for i, v := range []version{currentVersion, currentVersion, released} {
 			nodes[i].start(v)
 		}

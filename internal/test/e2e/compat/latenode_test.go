@@ -19,10 +19,11 @@ const lateNode = "n3 is not connected"
 // While n3 is late, only the requests that need a higher cluster version are refused. The clients know
 // only a standby, which forwards.
 func TestLateNode(t *testing.T) {
+	needClients(t)
 	t.Parallel()
 	for name, mode := range map[string]string{"ack": ackMode, "raft": raftMode} {
 		runParallel(t, name, func(t *testing.T) {
-			nodes := newCluster(t, mode, "HOLDFAST_CLUSTER_SECRET=a-secret-for-tests", "HOLDFAST_SUSPICION=5s", "HOLDFAST_AUTH_TOKEN="+requestToken,
+			nodes := newCluster(t, mode, "HOLDFAST_CLUSTER_SECRET=a-secret-for-tests", "HOLDFAST_AUTH_TOKEN="+requestToken,
 				"HOLDFAST_NATIVE_STANDBY=forward", "HOLDFAST_HTTP_STANDBY=forward", "HOLDFAST_MAX_REQUESTS_PER_ADDRESS=1000")
 			for _, n := range nodes { // Raft keeps its version through a restart, so it must not have risen
 				n.authToken = requestToken
@@ -64,8 +65,9 @@ func (n *node) awaitRefusal(status int, code, reason string) {
 // runLatePrograms checks that the clients keep a lock while they are refused for longer than its lease.
 func runLatePrograms(t *testing.T, n *node) {
 	processes := map[string]*harness.Process{}
-	withWeights := releases[slices.IndexFunc(releases, version.hasWeights):]
-	for _, v := range append([]version{currentVersion}, withWeights...) {
+	omitsReason := map[string]bool{}
+	for _, v := range append([]version{currentVersion}, lastInGate(releasesWhere(version.hasWeights))...) {
+		omitsReason[v.name+" js"] = !v.hasTicketOutcomes() // it gives the reason since 0.2.3
 		// A released client can drop the reason if its wait ends just before a retry. With a long wait,
 		// it gives up after 10 s of refusals instead.
 		wait := "60"
@@ -75,7 +77,7 @@ func runLatePrograms(t *testing.T, n *node) {
 		for language, args := range map[string][]string{
 			"python": v.pythonCommand("testdata/late.py", n.nativeAddr),
 			"js":     v.javascriptCommand("testdata/late.mjs", n.nativeAddr),
-			"java":   v.javaCommand(t, v, "testdata/Late.java", n.nativeAddr),
+			"java":   v.javaCommand(t, v, "Late", n.nativeAddr),
 		} {
 			processes[v.name+" "+language] = harness.Start(t, clientCommand(slices.Concat([]string{"env", "HOLDFAST_AUTH_TOKEN=" + requestToken}, args, []string{wait})))
 		}
@@ -83,8 +85,7 @@ func runLatePrograms(t *testing.T, n *node) {
 	goLateProgram(t, n.nativeAddr)
 	for name, p := range processes {
 		code, out := p.Wait(), p.Log.Text()
-		givesReason := strings.HasPrefix(name, currentVersion.name) || !strings.HasSuffix(name, "js") // JavaScript does since 0.2.3
-		if code != 0 || !strings.Contains(out, "still held") || (givesReason && !strings.Contains(out, lateNode)) {
+		if code != 0 || !strings.Contains(out, "still held") || (!omitsReason[name] && !strings.Contains(out, lateNode)) {
 			t.Errorf("%s exited with %d:\n%s", name, code, out)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // The member commands work against released nodes and in a half-upgraded cluster.
-func TestMemberCommands(t *testing.T) { forEachRelease(t, testMemberCommands) }
+func TestMemberCommands(t *testing.T) { forReleases(t, lastInGate(releases), testMemberCommands) }
 
 func testMemberCommands(t *testing.T, released version) {
 	mode := ackMode

@@ -63,12 +63,21 @@ func TestOpenAPISchemas(t *testing.T) {
 }
 
 func TestResponsesFitReleasedDescriptions(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	for name, mode := range map[string]string{"ack": ackMode, "raft": raftMode} {
 		runParallel(t, name, func(t *testing.T) {
-			exchanges := callEveryRoute(t, startCluster(t, currentVersion, mode))
+			nodes := startCluster(t, currentVersion, mode)
+			requested := nodes[1].exchange("GET /v1/node?certificate_warning=1&history_copy=1")
+			if !strings.Contains(string(requested.Body), `"history_copy"`) {
+				t.Errorf("a requested field is missing: %v", requested)
+			}
+			exchanges := callEveryRoute(t, nodes)
 			for _, released := range releases {
 				contract := released.contract(t)
+				if err := contract.Check(requested); err != nil && released.hasHistoryCopy() {
+					t.Errorf("%s: %v", released.name, err)
+				}
 				var violations []string
 				for _, x := range exchanges {
 					if err := contract.Check(x); err != nil {

@@ -26,6 +26,7 @@ const (
 // A release writes a crowded key into one checkpoint entry, which its own link refuses. The cluster
 // recovers as CHANGELOG.md describes, with its version held. It needs 4 GB of memory.
 func TestOversizedEntryFaults(t *testing.T) {
+	harness.Slow(t)
 	released := releases[2] // 0.2.0, the first with values
 	patient := []string{"HOLDFAST_SUSPICION=20s", "HOLDFAST_START_GRACE=21s"}
 	nodes := startCluster(t, released, raftMode, patient...)

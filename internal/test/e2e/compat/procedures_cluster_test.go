@@ -18,6 +18,7 @@ import (
 // that set up the service, and package cluster causes the faults of "Recover" that need a running node.
 
 func forEachMode(t *testing.T, test func(t *testing.T, settings []string)) {
+	harness.FullTier(t)
 	t.Parallel()
 	runParallel(t, "priority", func(t *testing.T) { test(t, nil) })
 	runParallel(t, "raft", func(t *testing.T) { test(t, raftSettings(t)) })
@@ -64,6 +65,7 @@ func TestProcedureEverydayOperations(t *testing.T) {
 
 // The manual leaves the order of the restarts open, and the lists differ in another way in each.
 func TestProcedureAddAndRemoveANode(t *testing.T) {
+	harness.FullTier(t)
 	t.Parallel()
 	for name, order := range map[string]func([]*machine){"active first": func([]*machine) {}, "active last": slices.Reverse[[]*machine]} {
 		runParallel(t, name, func(t *testing.T) {
@@ -89,6 +91,7 @@ func TestProcedureAddAndRemoveANode(t *testing.T) {
 }
 
 func TestProcedureTurnASingleNodeIntoACluster(t *testing.T) {
+	harness.FullTier(t)
 	t.Parallel()
 	p := readProcedure(t, "raft.md", "## Turn a single node into a cluster", "")
 	p.says("1. Check that the node has a [journal]", "as it does under the systemd service")
@@ -127,6 +130,7 @@ func TestProcedureTurnASingleNodeIntoACluster(t *testing.T) {
 }
 
 func TestProcedureChangeTheMembers(t *testing.T) {
+	harness.FullTier(t)
 	t.Parallel()
 	for name, removed := range map[string]int{"last": 3, "other": 1} {
 		runParallel(t, name, func(t *testing.T) {
@@ -193,6 +197,7 @@ func (s *site) discardRaftLogs() {
 }
 
 func TestProcedureRecover(t *testing.T) {
+	harness.FullTier(t)
 	t.Parallel()
 	s := newSite(t, 3, currentVersion, raftSettings(t)...)
 	s.startWithLocks()
@@ -216,6 +221,7 @@ func TestProcedureRecover(t *testing.T) {
 }
 
 func TestProcedureSwitchModes(t *testing.T) {
+	harness.FullTier(t)
 	t.Parallel()
 	p := readProcedure(t, "raft.md", "## Switch modes", "")
 	p.says("1. Run priority mode with", "and the first listed node active", "2. Stop the standbys, then the active node", "3. Change the settings", "and start all nodes")

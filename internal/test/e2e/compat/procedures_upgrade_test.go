@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"holdfast/internal/test/harness"
 )
 
 // These tests follow docs/running/upgrade.md. deploy/check covers its section on Kubernetes.
@@ -115,6 +117,7 @@ func versionPattern(v version) string {
 }
 
 func TestProcedureUpgradeASingleNode(t *testing.T) {
+	harness.FullTier(t)
 	t.Parallel()
 	s := newOldSite(t, 1)
 	m, p := s.machines[0], readProcedure(t, "upgrade.md", "## Upgrade a single node", "")

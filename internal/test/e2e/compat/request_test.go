@@ -20,10 +20,11 @@ const requestToken = "a-token-for-tests"
 // In all four clients, an acquire has its own label, and errors give the holder, the option that
 // extends a lease, and the cause of an outage. The clients know only a standby, which forwards.
 func TestRequestLabelsAndErrors(t *testing.T) {
+	needClients(t)
 	t.Parallel()
 	for name, mode := range map[string]string{"ack": ackMode, "raft": raftMode} {
 		runParallel(t, name, func(t *testing.T) {
-			nodes := newCluster(t, mode, "HOLDFAST_CLUSTER_SECRET=a-secret-for-tests", "HOLDFAST_SUSPICION=5s", "HOLDFAST_AUTH_TOKEN="+requestToken,
+			nodes := newCluster(t, mode, "HOLDFAST_CLUSTER_SECRET=a-secret-for-tests", "HOLDFAST_AUTH_TOKEN="+requestToken,
 				"HOLDFAST_NATIVE_STANDBY=forward", "HOLDFAST_MAX_REQUESTS_PER_ADDRESS=1000", "HOLDFAST_MAX_WAITERS_PER_KEY=1")
 			for _, n := range nodes {
 				n.authToken = requestToken
@@ -64,8 +65,9 @@ func expectNoQuorum(t *testing.T, last *node) {
 
 // A node without labels per acquire shows the client's, and keeps a key for the delay of its release.
 func TestRequestLabelsWithOlderNodes(t *testing.T) {
+	needClients(t)
 	oldestOrLast := func(v version) bool { return !v.hasRaft() || (v.hasWeights() && !v.hasTicketOutcomes()) }
-	forReleasesWhere(t, oldestOrLast, func(t *testing.T, released version) {
+	forReleases(t, lastInGate(releasesWhere(oldestOrLast)), func(t *testing.T, released version) {
 		n := newNode(t, "HOLDFAST_AUTH_TOKEN="+requestToken)
 		n.authToken = requestToken
 		n.start(released)
@@ -89,7 +91,7 @@ func runRequestPrograms(t *testing.T, n *node) map[string]string {
 	for language, args := range map[string][]string{
 		"python": currentVersion.pythonCommand("testdata/request.py", n.nativeAddr),
 		"js":     currentVersion.javascriptCommand("testdata/request.mjs", n.nativeAddr),
-		"java":   currentVersion.javaCommand(t, currentVersion, "testdata/Request.java", n.nativeAddr),
+		"java":   currentVersion.javaCommand(t, currentVersion, "Request", n.nativeAddr),
 	} {
 		processes[language] = harness.Start(t, clientCommand(append([]string{"env", "HOLDFAST_AUTH_TOKEN=" + requestToken}, args...)))
 	}

@@ -12,8 +12,9 @@ import (
 // The Python and JavaScript clients report that a node older than 0.2.0 is too old for holders,
 // values and resizing, and get its semaphores without a slot.
 func TestScriptClientsReportAnOldNode(t *testing.T) {
+	harness.Need(t, "python3", "node")
 	isOld := func(v version) bool { return !v.hasClusterVersion() }
-	forReleasesWhere(t, isOld, func(t *testing.T, released version) {
+	forReleases(t, lastInGate(releasesWhere(isOld)), func(t *testing.T, released version) {
 		n := newNode(t)
 		n.start(released)
 		n.awaitOK("/active")

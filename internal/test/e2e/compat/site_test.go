@@ -71,7 +71,7 @@ func (s *site) addMachine(settings ...string) *machine {
 	m.writeFile(filepath.Join(etc, "secret"), "a-secret-for-tests")
 	m.writeFile(filepath.Join(etc, "token"), siteAuthToken)
 	m.set(readProcedure(s.t, "cluster.md", "Put the settings in", "If the service has run").settings()...)
-	m.set("HOLDFAST_NODE="+m.name, s.peers(), "HOLDFAST_TAKEBACK_DELAY=50ms", "HOLDFAST_SUSPICION=5s")
+	m.set("HOLDFAST_NODE="+m.name, s.peers(), "HOLDFAST_TAKEBACK_DELAY=50ms", harness.LongFailureTimeout)
 	m.set(settings...)
 	return m
 }

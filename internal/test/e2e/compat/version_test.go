@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"holdfast/internal/test/harness"
 )
 
 // clientSources returns the source files of each client package, as git pathspecs.
@@ -34,6 +36,7 @@ func clientSources(t *testing.T) map[string][]string {
 }
 
 func TestVersionCopiesAgree(t *testing.T) {
+	harness.Need(t, "bash")
 	if _, err := commandOutput(currentVersion.sourceDir, "tools/version.sh", "--check"); err != nil {
 		t.Error(err)
 	}
@@ -42,6 +45,7 @@ func TestVersionCopiesAgree(t *testing.T) {
 // A changed client needs a new version number, because package managers skip a version that is
 // already installed.
 func TestChangedClientHasNewVersion(t *testing.T) {
+	harness.Need(t, "git")
 	version, sources := currentVersion.packageVersion(t), clientSources(t)
 	for _, released := range releases {
 		if released.packageVersion(t) != version {

@@ -23,8 +23,9 @@ import (
 // While a node of a release without weights is in the cluster, a weighted acquire is refused on every
 // route, whichever node is active and whichever forwards it. Once all are upgraded, it is granted.
 func TestWeightsWithOlderNodes(t *testing.T) {
-	forReleasesWhere(t, func(v version) bool { return !v.hasWeights() }, func(t *testing.T, released version) {
-		nodes := newCluster(t, ackMode, "HOLDFAST_CLUSTER_SECRET=a-secret-for-tests", "HOLDFAST_SUSPICION=5s",
+	lacksWeights := func(v version) bool { return !v.hasWeights() }
+	forReleases(t, lastInGate(releasesWhere(lacksWeights)), func(t *testing.T, released version) {
+		nodes := newCluster(t, ackMode, "HOLDFAST_CLUSTER_SECRET=a-secret-for-tests",
 			"HOLDFAST_AUTH_TOKEN=a-token-for-tests", "HOLDFAST_HTTP_STANDBY=forward")
 		start := func(n *node, v version) {
 			if n.authToken = "a-token-for-tests"; v.hasSource("internal/native/relay.go") {
