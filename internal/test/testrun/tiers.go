@@ -21,7 +21,7 @@ var (
 )
 
 // compatBuilds lists the tests of compat that build the releases and compare APIs.
-var compatBuilds = []string{"TestGoAPI"}
+var compatBuilds = []string{"TestJavaProgramsCompile", "TestGoAPI", "TestJavaAPI", "TestTypeScriptStandIns", "TestOpenAPISchemas"}
 
 // The stages that both tiers have.
 var (
