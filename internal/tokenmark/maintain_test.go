@@ -101,3 +101,24 @@ func TestMaintainReportsFailures(t *testing.T) {
 		}
 	})
 }
+
+// Tokens may have passed a mark that took long to write, so a shutdown stores one more.
+func TestMaintainReplacesAnOutdatedMarkAtTheEnd(t *testing.T) {
+	for range 20 { // a tick is due at the end too, and select chooses at random
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			start := time.Now()
+			var stored uint64
+			store := func(mark uint64) error {
+				time.Sleep(10 * time.Second)
+				stored = mark
+				return nil
+			}
+			Maintain(ctx, store, nil, func() uint64 { return uint64(time.Since(start) + ReserveAhead) }, func(uint64) {}, nil)
+			if mark := time.Duration(stored); mark < 5*time.Second {
+				t.Fatalf("the last mark is for %v, but tokens were issued for 5s", mark)
+			}
+		})
+	}
+}
