@@ -26,9 +26,13 @@ const markHeadroom = 500 * time.Millisecond
 // MarkStored reports the high-water mark that is now on disk, or 0 if none can be stored. After a
 // process pause the clock may be past the mark, and tokens must not follow it until a new mark is
 // stored.
+//
+// A node with peers in priority mode follows the clock regardless. Its predecessor may have issued
+// tokens that it never saw, and only the clock puts its own above those.
 func (n *Node) MarkStored(mark locks.Token) {
+	hasPriorityPeers := n.cluster != nil && !n.linearizable && len(n.cluster.Machine.Names) > 1
 	upTo := locks.Token(math.MaxUint64)
-	if mark > 0 {
+	if mark > 0 && !hasPriorityPeers {
 		upTo = mark - locks.Token(markHeadroom/tokenTick)<<3
 	}
 	n.mu.Lock()

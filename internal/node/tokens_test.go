@@ -61,3 +61,22 @@ func TestTokenJumpIsSignalled(t *testing.T) {
 		}
 	})
 }
+
+// Only a node with peers in priority mode follows the clock past its mark.
+func TestWhichNodesFollowTheClockPastTheMark(t *testing.T) {
+	for _, names := range [][]string{{"n1"}, {"n1", "n2"}} {
+		inBubble(t, func(t *testing.T) {
+			n, _ := startMember(t, 0, func(c *replica.Config) { c.Names = names })
+			mark := n.MarkAhead(2 * time.Second)
+			n.MarkStored(mark)
+			time.Sleep(time.Minute)
+			var x recordingSink
+			s := n.Open(locks.Origin{}, &x)
+			defer s.Close()
+			s.Do([]locks.Command{acquireCommand("k", 1, 0)})
+			if token := x.lastGrantToken(t); (token > mark) != (len(names) > 1) {
+				t.Errorf("the peers %v: token %d a minute after the mark %d", names, token, mark)
+			}
+		})
+	}
+}

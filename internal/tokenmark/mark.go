@@ -1,6 +1,7 @@
 // Package tokenmark persists the token high-water mark. Every fencing token issued so far is below
 // the mark on disk, so a node that restarts above it never repeats a token or goes backwards, even
-// if the clock was set back.
+// if the clock was set back. The exception is a node with peers in priority mode, whose tokens follow
+// the clock past a mark that a pause or a slow disk keeps behind.
 //
 // The mark is a reservation: it is written slightly ahead of the tokens in use, never per grant.
 // Writes are atomic, so a full disk, a crash or a power failure leaves either the old mark or the

@@ -17,11 +17,12 @@ import (
 // disk is the state of a node that survives a crash, guarded by world.mu. It holds only what has
 // been fsynced.
 type disk struct {
-	mark      uint64
-	clusterID []byte
-	raft      quorum.Stored
-	files     map[string]*[]byte
-	slowUntil time.Time
+	mark         uint64
+	clusterID    []byte
+	raft         quorum.Stored
+	files        map[string]*[]byte
+	slowUntil    time.Time
+	stalledUntil time.Time // no write completes before then
 }
 
 var errCrashed = errors.New("the process has crashed")
@@ -37,6 +38,7 @@ func (d dataDir) fsync(apply func()) error {
 	w := d.w
 	delay := w.netRand.durationUpTo(10 * ms)
 	w.withLock(func() { delay += min(max(time.Until(d.slowUntil), 0), w.netRand.durationUpTo(1500*ms)) })
+	w.withLock(func() { delay = max(delay, time.Until(d.stalledUntil)) })
 	time.Sleep(delay)
 	d.awaitThaw()
 	w.mu.Lock()

@@ -20,7 +20,8 @@ type checker struct {
 	noLoss    bool // in this profile, no acknowledged result may be lost
 
 	grants             map[locks.Token]*grantRecord
-	highestToken       map[int]locks.Token // by rank: the highest token issued, across restarts
+	highestToken       map[int]locks.Token   // by rank: the highest token issued, across restarts
+	unmarkedCrashes    map[int]unmarkedCrash // by rank: the last such crash
 	checksums          map[replica.Position]uint64
 	epochParents       map[replica.Epoch]replica.Position  // the position from which each epoch started
 	stateDumps         map[replica.Position]string         // table contents by position, if verbose
@@ -70,6 +71,12 @@ type endRecord struct {
 	expired  bool
 }
 
+// unmarkedCrash is a crash of a node whose tokens had passed its stored high-water mark after a pause.
+type unmarkedCrash struct {
+	token, mark locks.Token
+	skew        time.Duration
+}
+
 type sentRequest struct {
 	conn *clientConn
 	cmd  locks.Command
@@ -77,7 +84,7 @@ type sentRequest struct {
 
 func newChecker(w *world) *checker {
 	c := &checker{
-		slots: map[locks.Token][]int{}, epochParents: map[replica.Epoch]replica.Position{},
+		slots: map[locks.Token][]int{}, epochParents: map[replica.Epoch]replica.Position{}, unmarkedCrashes: map[int]unmarkedCrash{},
 		world: w, grants: map[locks.Token]*grantRecord{}, highestToken: map[int]locks.Token{}, checksums: map[replica.Position]uint64{}, stateDumps: map[replica.Position]string{},
 		queueHistory: map[epochKey][]queueVersion{}, enqueuedAt: map[locks.Ticket][]replica.Position{}, highestLostInMerge: map[epochKey]locks.Token{}, releasedTickets: map[locks.Ticket]bool{}, replyCounts: map[uint64]int{},
 		requests: map[uint64]sentRequest{}, holders: map[int][]*client{}, lastWrite: map[int]fencedWrite{}, waitDeadlines: map[locks.Ticket]time.Duration{},
@@ -213,6 +220,20 @@ func (c *checker) lastTokenWasLost(p *process) bool {
 		!slices.ContainsFunc(c.world.nodes, func(o *process) bool { return o.up && c.hasEvent(o, g.position) })
 }
 
+// recordCrash records whether a pause has kept p's stored mark behind its tokens.
+func (c *checker) recordCrash(p *process) {
+	if token := c.highestToken[p.rank]; c.world.keepsTokenMark && p.pausedSinceMark && token > p.tokenMark {
+		c.unmarkedCrashes[p.rank] = unmarkedCrash{token, p.tokenMark, p.skew}
+	}
+}
+
+// markWasBehind reports the third case in which tokens may decrease: p has crashed ahead of its mark, its
+// clock has been set back, and no peer has told it of its last token.
+func (c *checker) markWasBehind(p *process) bool {
+	crash, ok := c.unmarkedCrashes[p.rank]
+	return ok && crash.token == c.highestToken[p.rank] && p.skew < crash.skew && locks.Token(p.machine.Highest()) < crash.token
+}
+
 // afterStep checks a process after each thing that it does.
 func (c *checker) afterStep(p *process) {
 	m := p.machine
@@ -257,6 +278,8 @@ func (c *checker) checkEpochToken(p *process, e locks.Token) {
 		clear(c.highestToken) // now, because this promotion ends the condition
 	} else if c.lastTokenWasLost(p) {
 		c.highestToken[p.rank] = 0
+	} else if c.markWasBehind(p) {
+		c.highestToken[p.rank] = c.unmarkedCrashes[p.rank].mark
 	}
 	if c.grants[e] != nil || e <= c.highestToken[p.rank] {
 		c.fail("n%d starts epoch %d with a token that is already in use or not above its earlier token %d", p.rank, e, c.highestToken[p.rank])

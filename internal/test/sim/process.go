@@ -44,6 +44,7 @@ type process struct {
 	// For the checker.
 	pausedAt        time.Duration
 	resumedAt       time.Duration
+	pausedSinceMark bool                   // it has stored no high-water mark since its last pause
 	linkedAtPause   [replica.MaxNodes]bool // the peers that were alive when it was paused
 	epochStartedAt  time.Duration
 	inSync          bool          // active, or in sync with an active node
@@ -141,7 +142,7 @@ func (p *process) isStableFor(d time.Duration) bool {
 }
 
 func (p *process) storeTokenMark() {
-	p.tokenMark = max(p.tokenMark, p.node.MarkAhead(time.Second))
+	p.tokenMark, p.pausedSinceMark = max(p.tokenMark, p.node.MarkAhead(time.Second)), false
 	if p.world.keepsTokenMark {
 		p.node.MarkStored(p.tokenMark)
 	}
@@ -305,6 +306,7 @@ func (p *process) connByID(id replica.LinkID) (*peerConn, int) {
 // crash kills the process. Its peers see their connections reset.
 func (p *process) crash() {
 	p.up = false
+	p.world.checker.recordCrash(p)
 	for _, l := range slices.Clone(p.peerConns) {
 		_, end := p.connByID(l.id)
 		l.close(end)
@@ -313,6 +315,7 @@ func (p *process) crash() {
 
 func (p *process) pause() {
 	p.paused, p.pausedAt = true, p.world.now
+	p.pausedSinceMark = true
 	p.linkedAtPause = [replica.MaxNodes]bool{}
 	for _, peer := range p.machine.Status().Peers {
 		p.linkedAtPause[peer.Rank] = peer.Alive
