@@ -49,7 +49,7 @@ type claim struct {
 	state         claimState
 	delivery      deliveryState // holders only
 	inSessionList bool          // the claim is in its session's list
-	onTime        bool          // waiter: its wait began in the post-promotion grace period, and ends in it
+	onTime        bool          // waiter: it began or reattached in the post-promotion grace period, and its wait ends in it
 }
 
 func (c *claim) setUndelivered(yes bool) {

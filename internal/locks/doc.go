@@ -62,12 +62,11 @@
 //
 // Activate begins an epoch. No client is connected to the inherited claims yet, so for two seconds
 // deadlines take effect up to two seconds late. This lets a client extend a lease that it could not
-// extend while no node was active. Only waits that begin in the new epoch end on time.
-// ContinueActivation then visits the keys in batches, starting
-// grace periods and serving queues. A command on a key that it has not reached activates that key
-// first. In Raft mode an inherited Bound grant has no grace period until its holder has confirmed the
-// epoch: see bound.go. StepDown ends the epoch: connected waiters get Moved, and only the replicated state
-// remains.
+// extend while no node was active. Only waits that begin or are reattached in the new epoch end on
+// time. ContinueActivation then visits the keys in batches, starting grace periods and serving
+// queues. A command on a key that it has not reached activates that key first. In Raft mode an
+// inherited Bound grant has no grace period until its holder has confirmed the epoch: see bound.go.
+// StepDown ends the epoch: connected waiters get Moved, and only the replicated state remains.
 //
 // # Merging after a split brain
 //

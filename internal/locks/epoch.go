@@ -128,8 +128,8 @@ func (t *Table) expiryCutoff(now Time) Time {
 }
 
 // setOnTime exempts a waiter's deadline from the post-promotion grace period, or ends the exemption. A
-// wait that begins at the active node has missed nothing, and its client would take a late response
-// for an outage.
+// client that has begun or resumed its wait at the active node needs no time to find that node, and
+// would take a late response for an outage.
 func (t *Table) setOnTime(id uint32, onTime bool) {
 	c := t.claims.at(id)
 	before := c.expiresAt()

@@ -1,11 +1,13 @@
 package belief
 
 import (
+	"errors"
 	"io"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"holdfast/client"
 	"holdfast/wire"
 )
 
@@ -52,4 +54,35 @@ func TestEpochIsSentOnRequestAndConfirmed(t *testing.T) {
 			t.Error("the lock has outlasted its last connection")
 		}
 	})
+}
+
+// A wait ends as busy and on time, whether that is within the new active node's grace for leases or after it.
+func TestWaitAcrossASwitchoverEndsOnTime(t *testing.T) {
+	const wait = 3 * sec
+	for _, mode := range []string{"async", "ack", "raft"} {
+		for _, left := range []time.Duration{400 * ms, 1900 * ms, 2500 * ms} {
+			synctest.Test(t, func(t *testing.T) {
+				s := defaultSetup()
+				s["mode"], s["PREEMPT"] = mode, "false"
+				w, stop := newWorld(s, newLockedRand(1), io.Discard)
+				defer stop()
+				time.Sleep(probesBeginAt)
+				first := w.activeProcess()
+				c := w.newClient(w.newHost(), client.FollowAny, w.nativeAddr(0).String(), w.nativeAddr(1).String(), w.nativeAddr(2).String())
+				defer c.Close()
+				must(c.TryAcquireToken(w.ctx, "k", client.WithLease(probeLease)))
+
+				time.AfterFunc(wait-left, func() { first.node.Handoff("") })
+				began := w.now()
+				_, err := c.Acquire(w.ctx, "k", client.WithWait(wait))
+				took := w.now() - began
+				if !errors.Is(err, client.ErrNotAcquired) || errors.Is(err, client.ErrNoActive) || took < wait || took > wait+200*ms {
+					t.Errorf("%s, %v after a switchover: a wait of %v ends after %v with: %v", mode, left, wait, took, err)
+				}
+				if w.activeProcess() == first {
+					t.Errorf("%s: there was no switchover", mode)
+				}
+			})
+		}
+	}
 }

@@ -28,6 +28,7 @@ type checker struct {
 	queueHistory       map[epochKey][]queueVersion         // each key's queue after every event that changed it
 	enqueuedAt         map[locks.Ticket][]replica.Position // the events that enqueued each ticket, oldest first
 	waitDeadlines      map[locks.Ticket]time.Duration      // earliest wait deadline of each ticket
+	latestAcquires     map[attachment]uint64               // the Ref of each, unless it was answered Moved
 	ackedWaiters       []ackedWaiter                       // with noLoss: queue entries that were reported to clients
 	highestLostInMerge map[epochKey]locks.Token            // highest token of each key that was superseded in a merge
 	releasedTickets    map[locks.Ticket]bool               // tickets whose holder has sent a release
@@ -88,6 +89,7 @@ func newChecker(w *world) *checker {
 		world: w, grants: map[locks.Token]*grantRecord{}, highestToken: map[int]locks.Token{}, checksums: map[replica.Position]uint64{}, stateDumps: map[replica.Position]string{},
 		queueHistory: map[epochKey][]queueVersion{}, enqueuedAt: map[locks.Ticket][]replica.Position{}, highestLostInMerge: map[epochKey]locks.Token{}, releasedTickets: map[locks.Ticket]bool{}, replyCounts: map[uint64]int{},
 		requests: map[uint64]sentRequest{}, holders: map[int][]*client{}, lastWrite: map[int]fencedWrite{}, waitDeadlines: map[locks.Ticket]time.Duration{},
+		latestAcquires: map[attachment]uint64{},
 	}
 	w.checker = c
 	return c
@@ -127,6 +129,7 @@ func (c *checker) observeEvents(p *process, first replica.Position, events []loc
 		case locks.EventEnqueue:
 			c.recordEnqueue(at, e)
 		case locks.EventDequeue:
+			c.checkTimeout(p, e)
 			c.checkPromotionGrace(p, at, e)
 			c.recordDequeue(at, e)
 		}

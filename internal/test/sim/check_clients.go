@@ -12,6 +12,9 @@ import (
 
 func (c *checker) recordRequest(x *clientConn, cmd locks.Command) {
 	c.requests[cmd.Ref] = sentRequest{x, cmd}
+	if cmd.Op == locks.OpAcquire {
+		c.latestAcquires[attachment{cmd.Ticket, x.proc.rank, x.bootID}] = cmd.Ref
+	}
 	if g := c.grants[cmd.Token]; g != nil && (cmd.Op == locks.OpRelease || cmd.Final) {
 		g.holderGaveUp = true
 		c.releasedTickets[g.ticket] = !g.ticket.IsZero()
@@ -33,6 +36,10 @@ func (c *checker) checkReply(p *process, r *locks.Reply) {
 		}
 		g.acknowledged = true
 		c.checkSlots(p, r.Token, r.Slot.Numbers(r.MoreSlots))
+	case locks.Moved:
+		if a := (attachment{c.requests[r.Ref].cmd.Ticket, p.rank, p.bootID}); c.latestAcquires[a] == r.Ref {
+			delete(c.latestAcquires, a)
+		}
 	case locks.Released:
 		if g != nil {
 			g.releaseAcked = true

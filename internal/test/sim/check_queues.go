@@ -65,7 +65,7 @@ func (c *checker) recordDequeue(at replica.Position, e *locks.Event) {
 const promotionGrace = 2 * time.Second
 
 // checkPromotionGrace checks that a newly promoted node does not end inherited grants or waits
-// early, so that clients have time to find it.
+// early, so that clients have time to find it. A wait whose client has found it needs no grace.
 func (c *checker) checkPromotionGrace(p *process, at replica.Position, e *locks.Event) {
 	if at.Epoch != p.promotedEpoch || c.world.now-p.epochStartedAt >= promotionGrace {
 		return
@@ -73,12 +73,31 @@ func (c *checker) checkPromotionGrace(p *process, at replica.Position, e *locks.
 	g := c.grants[e.Token]
 	held := e.Kind == locks.EventEnd && e.Reason == locks.ByExpiry && g != nil && g.position.Epoch != at.Epoch &&
 		c.isWithinGrace(c.appliedLease(at, g).deadline)
-	overdue := e.Reason == locks.ByTimeout && !c.isWithinGrace(c.waitDeadlines[e.Ticket])
+	overdue := e.Reason == locks.ByTimeout && (c.hasReattached(p, e.Ticket) || !c.isWithinGrace(c.waitDeadlines[e.Ticket]))
 	waited := e.Kind == locks.EventDequeue && e.Reason != locks.BySupersede && !overdue &&
 		slices.Contains(c.queueAt(replica.Position{Epoch: at.Epoch, Seq: 1}, string(e.Key)), e.Ticket)
 	if held || waited {
 		c.fail("n%d ends an inherited grant or wait (token %d, ticket %q) of %s only %v after its promotion, within the grace period of %v",
 			p.rank, e.Token, ticketName(e.Ticket), e.Key, c.world.now-p.epochStartedAt, promotionGrace)
+	}
+}
+
+// attachment identifies a ticket at one run of a node.
+type attachment struct {
+	ticket locks.Ticket
+	rank   int
+	bootID uint64
+}
+
+// hasReattached reports whether p has received an acquire with that ticket, and has not redirected the latest.
+func (c *checker) hasReattached(p *process, t locks.Ticket) bool {
+	return c.latestAcquires[attachment{t, p.rank, p.bootID}] != 0
+}
+
+// checkTimeout checks that no wait times out early. It allows for replication rounding durations down.
+func (c *checker) checkTimeout(p *process, e *locks.Event) {
+	if left := c.waitDeadlines[e.Ticket] - c.world.now; e.Reason == locks.ByTimeout && left > time.Millisecond {
+		c.fail("n%d ends the wait of %s for %s %v early", p.rank, ticketName(e.Ticket), e.Key, left)
 	}
 }
 
