@@ -12,9 +12,7 @@ import (
 
 func (c *checker) recordRequest(x *clientConn, cmd locks.Command) {
 	c.requests[cmd.Ref] = sentRequest{x, cmd}
-	if cmd.Op == locks.OpAcquire {
-		c.latestAcquires[attachment{cmd.Ticket, x.proc.rank, x.bootID}] = cmd.Ref
-	}
+	c.recordAcquire(x.proc, cmd)
 	if g := c.grants[cmd.Token]; g != nil && (cmd.Op == locks.OpRelease || cmd.Final) {
 		g.holderGaveUp = true
 		c.releasedTickets[g.ticket] = !g.ticket.IsZero()

@@ -89,9 +89,17 @@ type attachment struct {
 	bootID uint64
 }
 
+// recordAcquire records that p has received cmd, if that is an acquire.
+func (c *checker) recordAcquire(p *process, cmd locks.Command) {
+	if cmd.Op == locks.OpAcquire {
+		c.latestAcquires[attachment{cmd.Ticket, p.rank, p.bootID}] = cmd.Ref
+	}
+}
+
 // hasReattached reports whether p has received an acquire with that ticket, and has not redirected the latest.
 func (c *checker) hasReattached(p *process, t locks.Ticket) bool {
-	return c.latestAcquires[attachment{t, p.rank, p.bootID}] != 0
+	_, ok := c.latestAcquires[attachment{t, p.rank, p.bootID}]
+	return ok
 }
 
 // checkTimeout checks that no wait times out early. It allows for replication rounding durations down.

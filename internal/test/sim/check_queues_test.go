@@ -11,6 +11,7 @@ import (
 // submitOnce sends a command on a new session, waits briefly, and returns the last reply.
 func (s *simulation) submitOnce(p *process, cmd locks.Command) locks.Reply {
 	sink := new(replySink)
+	s.checker.recordAcquire(p, cmd)
 	p.runRequest(func() { p.node.Open(locks.Origin{}, sink).Submit([]locks.Command{cmd}, func() {}) })
 	s.world.run(200 * time.Millisecond)
 	return sink.last
@@ -55,12 +56,12 @@ func (s *simulation) loseSecondEnqueue() {
 	}
 	w.run(3 * time.Second)
 	active, successor := w.nodes[0], w.nodes[1]
-	wait := locks.Command{Op: locks.OpAcquire, Key: key, Ticket: locks.Ticket{1}, Wait: 400 * time.Millisecond}
+	wait := locks.Command{Op: locks.OpAcquire, Key: key, Ticket: locks.Ticket{1}}
 	s.submitOnce(active, locks.Command{Op: locks.OpAcquire, Key: key, Lease: longLease})
 	s.submitOnce(active, wait)
 	s.setCutBothWays(0, 1, true)
 	s.setCutBothWays(0, 2, true)
-	w.run(300 * time.Millisecond)
+	s.submitOnce(active, locks.Command{Op: locks.OpCancelTicket, Key: key, Ticket: wait.Ticket})
 	s.submitOnce(active, wait)
 	active.crash()
 	w.run(time.Second)
