@@ -42,9 +42,9 @@ func TestAutoExtendIsSwitchedOnAndOff(t *testing.T) {
 	})
 }
 
-// The last extension requests only the rest of the maximum hold.
+// The last extension requests only the rest of the maximum hold, and a second.
 func TestAutoExtendStopsAtTheMaximumHold(t *testing.T) {
-	for lease, want := range map[time.Duration][]uint32{30 * time.Second: {30_000, 25_000}, 0: {0, 25_000}} {
+	for lease, want := range map[time.Duration][]uint32{30 * time.Second: {30_000, 26_000}, 0: {0, 26_000}} {
 		inBubble(t, 1, func(h *harness) {
 			h.dial()
 			began, options := time.Now(), []AcquireOption{WithAutoExtend(), WithMaxHold(45 * time.Second)}
@@ -54,6 +54,35 @@ func TestAutoExtendStopsAtTheMaximumHold(t *testing.T) {
 			<-h.acquire("jobs", options...).Context().Done()
 			h.checkSentAt(wire.OpExtend, began, 10_000, 20_000)
 			h.checkRequestedLeases(want...)
+		})
+	}
+}
+
+// A node subtracts the time that a commit has taken from the lease in its response.
+func TestMaximumHoldIsReportedAfterSlowCommits(t *testing.T) {
+	for _, commit := range []time.Duration{5 * time.Millisecond, 900 * time.Millisecond} {
+		inBubble(t, 1, func(h *harness) {
+			h.dial()
+			answered := 0
+			h.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
+				if r.Op == wire.OpExtend && answered < 3 { // a loop of extensions would stop the clock
+					answered++
+					shorter := *r
+					shorter.LeaseMS -= uint32(commit.Milliseconds())
+					c.Answer(&shorter)
+				}
+				return r.Op == wire.OpExtend
+			})
+			began := time.Now()
+			l := h.acquire("jobs", WithLease(time.Minute), WithAutoExtend(), WithMaxHold(90*time.Second))
+			<-l.Context().Done()
+			h.checkElapsed(began, 90*time.Second, 0)
+			if n := len(h.nodes[0].Requests(wire.OpExtend)); n != 2 {
+				h.Errorf("got %d extensions, want 2", n)
+			}
+			if lost := l.loss(); lost.Reason != LostMaxHold {
+				h.Errorf("got %v, want %v", lost.Reason, LostMaxHold)
+			}
 		})
 	}
 }

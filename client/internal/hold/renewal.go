@@ -7,6 +7,10 @@ import "time"
 // minRenewalTimeout keeps tiny leases from causing a flood of extensions.
 const minRenewalTimeout = 10 * time.Millisecond
 
+// maxHoldMargin is how far the last extension reaches beyond the maximum hold. A node subtracts the
+// time of a commit from the lease in its response, so the exact rest would never reach MaxUntil.
+const maxHoldMargin = time.Second
+
 // DueAt returns when the lease is to be extended, or else its Until.
 func (l *Lease[T, C]) DueAt() T {
 	if !l.AutoExtend || l.until == l.MaxUntil {
@@ -35,7 +39,7 @@ func (l *Lease[T, C]) CheckRenewal(now T, detached bool) (queue bool, again T) {
 // Renewal describes the request to send for a queued renewal.
 type Renewal[C comparable] struct {
 	Extend  bool          // an extension is due, which also reattaches the lock
-	Limit   time.Duration // the longest lease that the maximum hold allows; 0 = any
+	Limit   time.Duration // the longest lease that the maximum hold needs; 0 = any
 	Timeout time.Duration // it does not grow with each try, because late responses still count
 	Silent  C             // the connection of the previous try, if that is unanswered
 }
@@ -44,7 +48,7 @@ type Renewal[C comparable] struct {
 func (l *Lease[T, C]) PlanRenewal(now T) Renewal[C] {
 	plan := Renewal[C]{Extend: now >= l.DueAt(), Timeout: max(l.Length()/6, minRenewalTimeout), Silent: l.requests.pendingConn}
 	if l.MaxUntil != 0 {
-		plan.Limit = time.Duration(l.MaxUntil - now)
+		plan.Limit = time.Duration(l.MaxUntil-now) + maxHoldMargin
 	}
 	return plan
 }
