@@ -1,6 +1,9 @@
 package client
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // A scheduler keeps its alarms in a 4-ary min-heap. Four children per node suit it better than two:
 // most new alarms are later than all others and need no sifting up.
@@ -82,6 +85,14 @@ func (s *scheduler) removeLocked(a *alarm) {
 	s.numCancelled++
 	if s.numCancelled > 32+len(s.heap)/2 {
 		s.compactLocked()
+	}
+}
+
+// evictLocked takes a out of the heap at once, which then keeps nothing of its handler alive.
+func (s *scheduler) evictLocked(a *alarm) {
+	if a.pos != 0 {
+		s.setLocked(a, math.MinInt64) // moves it to the root
+		s.popLocked()
 	}
 }
 
