@@ -88,9 +88,10 @@ export class Client {
   holders(key: string, options?: { signal?: AbortSignal | undefined }): Promise<Holders>;
 
   /**
-   * Yields the holders of `key` now, and again when they change. It may skip states, but never goes back and always reaches
-   * the latest. It waits through failovers and outages, ends when the client is closed, and rejects with the reason of
-   * `signal`. It needs the scope `read`.
+   * Yields the holders of `key` now, and again when they change. It may skip states, but always reaches the latest. In
+   * priority mode an earlier holder can return when a failover loses a change, or when the state of another node is merged.
+   * It waits through failovers and outages, ends when the client is closed, and rejects with the reason of `signal`. It
+   * needs the scope `read`.
    */
   follow(key: string, options?: { signal?: AbortSignal | undefined }): AsyncIterableIterator<Holders>;
 

@@ -14,7 +14,8 @@ public final class Follower {
 
     /**
      * Returns the current holders the first time, and then waits until they differ from those last returned. It may skip states,
-     * but always reaches the latest, and it waits through outages. Use it from one thread at a time.
+     * but always reaches the latest, and it waits through outages. In priority mode an earlier holder can return when a failover
+     * loses a change, or when the state of another node is merged. Use it from one thread at a time.
      */
     public Holders next() throws InterruptedException {
         Query.State state = new Query(core, key, true, cursor).run();
