@@ -130,11 +130,13 @@ func WithTLS(cfg *tls.Config) Option { return func(c *config) { c.tls = cfg } }
 func WithDialer(dial Dialer) Option { return func(c *config) { c.dial, c.lookup = dial, nil } }
 
 // WithReconnect sets the interval between attempts to restore a lost connection, with ±20 %
-// jitter. The first attempt comes after a random delay of up to half the interval. Default: 3 s.
+// jitter. The first attempt comes after a random delay of up to half the interval. A release or
+// extension does not wait for it: see WithReleaseRetry. Default: 3 s.
 func WithReconnect(every time.Duration) Option { return func(c *config) { c.reconnectEvery = every } }
 
 // WithReleaseRetry sets for how long, and how often, a release is retried
-// while its outcome is unknown. Default: 5 s, every 200 ms.
+// while its outcome is unknown. While a release or extension waits for a connection,
+// the client dials at that interval. Default: 5 s, every 200 ms.
 func WithReleaseRetry(total, every time.Duration) Option {
 	return func(c *config) { c.releaseRetryFor, c.retryEvery = total, every }
 }

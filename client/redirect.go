@@ -108,7 +108,7 @@ func (c *Client) dialRedirectLocked(from *conn, addr string) {
 	if until, known := c.unreachableUntil[addr]; known && c.clock.now() < until {
 		return
 	}
-	e := &endpoint{c: c, addr: addr, discovered: true, redialNow: make(chan struct{}, 1)}
+	e := &endpoint{c: c, addr: addr, discovered: true, redialNow: make(chan time.Duration, 1)}
 	e.redirector.Store(from.cluster)
 	c.startEndpointLocked(e)
 }

@@ -14,6 +14,7 @@ type retry struct {
 	neverGiveUp   bool            // keep retrying however many failures occur
 	searchTimeout time.Duration   // how long to retry while nodes respond but none is active
 	acquiring     bool            // an unavailable node is retried with backoff, not at a fixed interval
+	urgent        bool            // it dials while it waits for a connection
 
 	backoff             backoff
 	searchingSince      instant // start of the search for an active node; 0 = not searching
@@ -59,6 +60,14 @@ func (c *Client) newRetry(ctx context.Context) retry {
 func (c *Client) newUnlimitedRetry(ctx context.Context, until instant) retry {
 	t := c.newRetry(ctx)
 	t.neverGiveUp, t.until = true, until
+	return t
+}
+
+// newUrgentRetry is newUnlimitedRetry for a release, extension or cleanup. The reconnect interval
+// would use up much of its time, so it dials at its retry interval.
+func (c *Client) newUrgentRetry(ctx context.Context, until instant) retry {
+	t := c.newUnlimitedRetry(ctx, until)
+	t.urgent = true
 	return t
 }
 

@@ -58,6 +58,13 @@ func (c *Client) awaitPoolChange(t *retry) error {
 		c.mu.Unlock()
 		return err
 	}
+	if t.urgent { // a failed dial changes the pool, so this asks again
+		for _, e := range c.endpoints[:len(c.cfg.addrs)] {
+			if e.conn == nil {
+				e.dialWithin(c.cfg.retryEvery)
+			}
+		}
+	}
 	limit := c.failoverTimeLeftLocked(t, now) // 0: wait until a connection attempt ends
 	if connected {
 		limit = max(t.searchingSince.add(t.searchTimeout).sub(now), 0) // 0 (no limit) only for a retry that never gives up
