@@ -18,7 +18,7 @@ class Floors:
 
     def add(self, key: bytes, token: int, until: float) -> None:
         self._until[key, token] = max(until, self._until.get((key, token), until))  # calls with one ticket share a grant
-        self._timers.call_at(until, partial(self._remove_if_passed, key, token))
+        self._timers.call_detached(until, partial(self._remove_if_passed, key, token))
 
     def remove(self, key: bytes, token: int) -> None:
         """Any thread may call it."""

@@ -77,12 +77,17 @@ class Member:
         self._last_refused = ""  # why this attempt refused the server at the last address, unless the lookup then succeeded
         self._kicked = False
         self._kick = Bell()
+        self._kick_interval = MIN_KICK
         # The lookup that the remembered address has overtaken. If that connection ends first, the next dial takes it over.
         self._lookup: asyncio.Task[Resolved] | None = None
 
     def kick(self) -> None:
         """Has the address dialled now rather than later."""
-        self._kicked = True
+        self.dial_within(MIN_KICK)
+
+    def dial_within(self, interval: float) -> None:
+        """Makes the next attempt begin at most `interval` after the start of the last."""
+        self._kicked, self._kick_interval = True, interval
         self._kick.ring()
 
     def status(self) -> ConnectionStatus:
@@ -121,7 +126,7 @@ class Member:
     async def _rest(self, pause: float, began: float) -> None:
         until = now() + pause
         if self._kicked or await self._kick.wait(until):
-            left = min(until, began + MIN_KICK) - now()
+            left = min(until, began + self._kick_interval) - now()
             if left > 0:
                 await asyncio.sleep(left)
 

@@ -11,7 +11,7 @@ import importlib.machinery
 import importlib.util
 import random
 from collections.abc import Callable
-from contextvars import copy_context
+from contextvars import Context, copy_context
 from functools import partial
 
 __all__ = ["Bell", "Pauses", "Timer", "Timers", "now", "wait_until", "wake"]
@@ -58,7 +58,8 @@ class Timer:
             unstarted[self] = None
 
     def start(self) -> None:
-        self._handle = asyncio.get_running_loop().call_later(max(self._due - now(), 0), self._fire, context=self._context)
+        # The event loop keeps the context of a cancelled handle until it is due, so that gets an empty one.
+        self._handle = asyncio.get_running_loop().call_later(max(self._due - now(), 0), self._fire, context=Context())
 
     def cancel(self) -> None:
         if self._handle is not None:
@@ -70,7 +71,7 @@ class Timer:
         if now() < self._due:
             self.start()
         else:
-            self._callback()
+            self._context.run(self._callback)
 
 
 class Timers:
@@ -88,6 +89,10 @@ class Timers:
             self._scheduled = True
             self._loop.call_later(START_DELAY, self._start_all)
         return Timer(due, callback, self._unstarted)
+
+    def call_detached(self, due: float, callback: Callable[[], object]) -> None:
+        """Like `call_at`, for a timer that outlasts its call: it does not keep the caller's context variables alive."""
+        Context().run(self.call_at, due, callback)
 
     def _start_all(self) -> None:
         for timer in self._unstarted:

@@ -256,9 +256,21 @@ class Automatic(WatchedTest):
                 self.assert_times(node.requests("E"), self.start, [10, 20])
                 first, last = node.requests("E")
                 self.assertEqual(first.lease_ms, (lease or 0) * 1000)
-                self.assert_about(last.lease_ms / 1000, 25)
+                self.assert_about(last.lease_ms / 1000, 26)
                 self.assert_lost(HELD_TOO_LONG, 45)
                 self.assert_times(node.requests("R"), self.start, [45])
+
+    async def test_maximum_hold_is_reported_after_slow_commits(self) -> None:
+        """A node subtracts the time that a commit has taken from the lease in its response."""
+        for commit_ms in 5, 900:
+            with self.subTest(commit_ms=commit_ms):
+                node = await self.hold(lease=60, auto_extend=True, max_hold=90)
+                node.intercept("E", lambda request: asyncio.get_running_loop().call_later(
+                    commit_ms / 1000, request.reply, "E", max(request.lease_ms - commit_ms, 0).to_bytes(4)
+                ), times=-1)
+                await asyncio.sleep(100)
+                self.assert_lost(HELD_TOO_LONG, 90)
+                self.assertEqual(len(node.requests("E")), 2)
 
     async def test_short_lease_is_kept_until_the_longest_hold_is_near(self) -> None:
         node = await self.hold(lease=3, auto_extend=True, max_hold=10)
