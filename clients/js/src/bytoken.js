@@ -44,7 +44,7 @@ export async function extend(core, grant, { leaseMs, atLeast, signal }) {
     await Promise.all(handles.map((hold) => hold.extend(leaseMs, signal, { atLeast, deadline })));
     return Math.floor(Math.min(...handles.map((hold) => hold.until)) - began);
   }
-  const trip = new Trip(core, { signal, deadline, patient: true });
+  const trip = new Trip(core, { signal, deadline, patient: true, urgent: true });
   try {
     const reply = await trip.repeat((connection) => {
       if (atLeast && !connection.hasOptions) throw tooOldError(key, connection.name);

@@ -1,6 +1,7 @@
 // Time as the client sees it: milliseconds on the monotonic clock, which no change of the date moves. Like Go's, it may
 // stand still while a machine is suspended, never while a process is stopped.
 
+import { AsyncResource } from "node:async_hooks";
 import { afterPoll, LONGEST_TIMEOUT, runtime } from "./runtime.js";
 
 export const now = () => runtime.now();
@@ -24,6 +25,18 @@ const LATE_MS = 50;
 export function after(ms, ring) {
   const due = now() + ms;
   return countDown((time) => due - time, ring);
+}
+
+const noCaller = new AsyncResource("holdfast");
+
+/**
+ * Like `after`, for a timer that outlasts its call: it does not keep the caller's AsyncLocalStorage values alive.
+ *
+ * @param {number} ms
+ * @param {() => void} ring
+ */
+export function afterDetached(ms, ring) {
+  noCaller.runInAsyncScope(() => after(ms, ring));
 }
 
 /**
@@ -124,10 +137,12 @@ export class Pauses {
 }
 
 /**
- * One moment at which something is due, which can be moved.
+ * One moment at which something is due, which can be moved. It keeps the asynchronous context in which it was made, not that
+ * of the caller who has moved it.
  */
 export class Alarm {
   #ring;
+  #scope = new AsyncResource("holdfast");
   #at = Infinity;
   #cancel = () => {};
 
@@ -142,10 +157,10 @@ export class Alarm {
     this.#cancel();
     this.#at = at;
     if (at === Infinity) return;
-    this.#cancel = countDown((time) => at - time, () => {
+    this.#cancel = this.#scope.runInAsyncScope(() => countDown((time) => at - time, () => {
       this.#at = Infinity;
       this.#ring(at);
-    });
+    }));
   }
 
   /** @param {number} at */

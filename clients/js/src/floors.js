@@ -1,4 +1,4 @@
-import { after, now } from "./clock.js";
+import { afterDetached, now } from "./clock.js";
 
 /**
  * The floor of a grant is the end of its `holdAtLeastMs`. Only an explicit release frees the key before that. Floors are kept
@@ -14,7 +14,7 @@ export class Floors {
    */
   raise(token, time) {
     this.#times.set(token, Math.max(time, this.#times.get(token) ?? 0));
-    after(time - now(), () => {
+    afterDetached(time - now(), () => {
       if (this.#times.get(token) === time) this.#times.delete(token);
     });
   }

@@ -1,5 +1,5 @@
 import { Binding } from "./binding.js";
-import { after, Alarm, now, runningTime } from "./clock.js";
+import { Alarm, now, runningTime } from "./clock.js";
 import { HoldfastError, lostError, tooOldError } from "./errors.js";
 import { Hints } from "./hints.js";
 import { Lease } from "./lease.js";
@@ -16,14 +16,20 @@ import { AT_LEAST, FIND_ONLY, RETRY, slotNumbersOf, TRY, WEIGHT } from "./wire.j
 /** Keeps tiny leases from turning extensions into load. */
 const LEAST_TRY_MS = 10;
 
+/**
+ * How far the last extension reaches beyond the maximum hold. A node subtracts the time of a commit from the lease in its
+ * response, so the exact rest would never reach it.
+ */
+const MAX_HOLD_MARGIN_MS = 1000;
+
 const BAD_ARGUMENT = 4;
 
 /**
- * The reasons of a push `L`.
+ * The reasons of a push `L`, other than expiry.
  *
  * @type {Record<string, LostReason>}
  */
-const PUSHED_REASONS = { X: "expired", F: "forced", S: "superseded" };
+const PUSHED_REASONS = { F: "forced", S: "superseded" };
 
 /** A lock that was granted: until when it is surely held, and what is done to keep it. */
 export class Hold {
@@ -183,7 +189,8 @@ export class Hold {
    * @param {string} letter
    */
   taken(letter) {
-    this.lose(PUSHED_REASONS[letter] ?? "denied");
+    if (letter === "X") this.#expire();
+    else this.lose(PUSHED_REASONS[letter] ?? "denied");
   }
 
   /** The server does not know the grant, so all its handles are lost. */
@@ -248,7 +255,6 @@ export class Hold {
     const { releasing } = this.#core;
     const delayMs = this.#delayMs;
     const mayEndEarly = this.#lease.shortestUnansweredMs < delayMs;
-    const forget = () => releasing.delete(this.#token);
     releasing.add(this.#token);
     let outcome;
     try {
@@ -262,8 +268,8 @@ export class Hold {
       this.#release = null;
       throw error;
     } finally {
-      if (delayMs) after(delayMs, forget); // a replay that finds the grant must not cut the delay short
-      else forget();
+      if (delayMs) this.#core.forgetReleaseAfter(this.#token, delayMs); // a replay that finds the grant must not cut the delay short
+      else releasing.delete(this.#token);
     }
     this.lost = !outcome.held;
     if (this.lost) throw lostError(key, token, "denied");
@@ -305,7 +311,7 @@ export class Hold {
   /** Tries for a limited time, so that nothing is left of a lock that ends during an outage. */
   async #renew() {
     const began = now();
-    const trip = new Trip(this.#core, { until: Math.min(this.until, began + NO_ACTIVE_MS), patient: true, background: true });
+    const trip = new Trip(this.#core, { until: Math.min(this.until, began + NO_ACTIVE_MS), patient: true, urgent: true, background: true });
     trip.tryMs = Math.min(Math.max(this.#lease.lengthMs / 6, LEAST_TRY_MS), TRY_MS); // it need not double: late responses count
     this.#renewing = true;
     try {
@@ -354,7 +360,7 @@ export class Hold {
    */
   async extend(leaseMs, signal, { atLeast = false, deadline = Infinity } = {}) {
     if (!this.held) throw this.ended;
-    const trip = new Trip(this.#core, { signal, until: this.until, deadline, patient: true });
+    const trip = new Trip(this.#core, { signal, until: this.until, deadline, patient: true, urgent: true });
     /** @type {boolean | undefined} */
     let shorten; // decided once, because the first try caps `until`
     try {
@@ -385,7 +391,7 @@ export class Hold {
     const time = now();
     leaseMs = this.#core.floors.clamp(this.#token, leaseMs, connection);
     const wantedMs = leaseMs || connection.welcome.defaultLeaseMs || 0;
-    const leftMs = Math.max(Math.ceil(this.#lease.maxUntil - time), 1);
+    const leftMs = Math.max(Math.ceil(this.#lease.maxUntil + MAX_HOLD_MARGIN_MS - time), 1);
     const plain = shorten || !connection.hasOptions;
     const extension = this.#lease.begin(time, Math.min(wantedMs, leftMs), plain);
     const drops = this.#beginMove(connection);

@@ -41,6 +41,7 @@ export class Member {
   #relocator;
   #wanted = false; // somebody asked for a dial after the last one had begun
   #wake = () => {};
+  #intervalMs = MIN_REDIAL_MS; // which that request allows between the two
   /**
    * Ends the dial or the connection.
    *
@@ -95,6 +96,7 @@ export class Member {
    * @returns {Promise<void>}
    */
   async #serve(connection) {
+    this.#wanted = false;
     this.#roster.remembered.add(this.address, connection.ip, connection.identity);
     // A node whose connections are all silent gets one scout, so that they do not accumulate when it is only paused.
     const isDuplicate = this.#roster.members.some(
@@ -175,11 +177,12 @@ export class Member {
     const { reconnectMs } = this.#settings;
     const whole = fresh ? (Math.random() * reconnectMs) / 2 : (0.8 + 0.4 * Math.random()) * reconnectMs;
     const pause = fresh ? whole : Math.max(whole - (now() - began), whole / 8);
+    const due = now() + pause;
     return new Promise((resolve) => {
       let cancel = after(pause, () => resolve(undefined));
       this.#wake = () => {
         cancel();
-        const earliest = this.#roster.closed ? 0 : began + MIN_REDIAL_MS - now();
+        const earliest = this.#roster.closed ? 0 : Math.min(due, began + this.#intervalMs) - now();
         cancel = after(earliest, () => resolve(undefined));
       };
       if (this.#wanted) this.#wake();
@@ -199,9 +202,10 @@ export class Member {
     };
   }
 
-  /** Has the address dialled soon, if it is not connected. */
-  want() {
+  /** Has the address dialled at most `intervalMs` after its last attempt, if it is not connected. */
+  want(intervalMs = MIN_REDIAL_MS) {
     if (this.#wanted || this.connection) return;
+    this.#intervalMs = intervalMs;
     this.#wanted = true;
     this.#wake();
   }

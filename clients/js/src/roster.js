@@ -103,6 +103,15 @@ export class Roster {
   }
 
   /**
+   * Has each configured address that is not connected dialled within `intervalMs` of its last attempt.
+   *
+   * @param {number} intervalMs
+   */
+  redial(intervalMs) {
+    for (const member of this.#members.slice(0, this.#settings.addresses.length)) member.want(intervalMs);
+  }
+
+  /**
    * Whether to dial an address that a node has named, given that its node is not connected. An earlier connection to a followed
    * address does not prevent that, because it may have been relayed to another node.
    *

@@ -80,6 +80,7 @@ export class Trip {
   #signal;
   #background;
   #acquiring;
+  #urgent;
   #wake = () => {};
   #searchMs;
 
@@ -100,11 +101,14 @@ export class Trip {
    * @param {boolean} [how.patient]
    * @param {boolean} [how.background] it does not keep the process alive, and goes on while the client closes
    * @param {boolean} [how.acquiring] a limit ends it, and an unavailable node is asked again with backoff
+   * @param {boolean} [how.urgent] a release, extension or cleanup: it cannot wait for the reconnect interval
    */
   constructor(core, {
     signal, until = Infinity, deadline = Infinity, waitMs = Infinity, patient = false, background = false, acquiring = false,
+    urgent = false,
   } = {}) {
     this.#acquiring = acquiring;
+    this.#urgent = urgent;
     this.#core = core;
     this.#signal = signal;
     this.#background = background;
@@ -211,6 +215,7 @@ export class Trip {
       if (this.#core.closing) throw closedError(); // what works on in the background has nobody left to ask
       this.#since = Math.min(this.#since, runningTime());
       this.#judge(roster.answering);
+      if (this.#urgent) roster.redial(RETRY_MS); // a failed dial changes the roster, so this asks again
       const left = (roster.answering ? Math.max(this.#since + this.#searchMs - runningTime(), 0) : roster.failoverMs()) || Infinity;
       await roster.search.during(() => this.#sleep(left, { orChange: true }));
     }

@@ -234,11 +234,31 @@ for (const leaseMs of [30_000, undefined]) {
     await sleep(100_000);
     assertTimes(node.requests("E"), start, [10_000, 20_000]);
     assert.equal(node.requests("E")[0].leaseMs, leaseMs ?? 0);
-    assertAbout(node.requests("E")[1].leaseMs, 25_000);
+    assertAbout(node.requests("E")[1].leaseMs, 26_000);
     assertLost("max-hold", 45_000);
     assertTimes(node.requests("R"), start, [45_000]);
   });
 }
+
+// A node subtracts the time that a commit has taken from the lease in its response.
+for (const commitMs of [5, 900]) {
+  simulated(`the maximum hold is reported after commits of ${commitMs} ms`, {}, async (client, node) => {
+    const commit = (request) => setTimeout(() => request.reply("E", pack([4, Math.max(request.leaseMs - commitMs, 0)])), commitMs);
+    node.intercept("E", commit, Infinity);
+    const { assertLost } = await watched(client, { leaseMs: 60_000, autoExtend: true, maxHoldMs: 90_000 });
+    await sleep(100_000);
+    assertLost("max-hold", 90_000);
+    assert.equal(node.requests("E").length, 2);
+  });
+}
+
+simulated("the maximum hold is reported if the push of the expiry is read first", {}, async (client, node, block) => {
+  const { assertLost } = await watched(client, { leaseMs: 3000, autoExtend: true, maxHoldMs: 2000 });
+  block(4000);
+  node.links[0].pushLoss(1, "X");
+  await sleep(100);
+  assertLost("max-hold", 4000);
+});
 
 simulated("the longest hold limits the grant and a manual extension", {}, async (client, node) => {
   const lock = await client.acquire("jobs", { autoExtend: true, maxHoldMs: 5000 });

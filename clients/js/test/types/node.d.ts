@@ -142,6 +142,13 @@ declare module "node:timers/promises" {
   export const scheduler: { wait(ms: number, options: { ref: boolean; signal: AbortSignal }): Promise<void>; yield(): Promise<void> };
 }
 
+declare module "node:async_hooks" {
+  export class AsyncResource {
+    constructor(type: string);
+    runInAsyncScope<T>(callback: () => T): T;
+  }
+}
+
 declare module "node:perf_hooks" {
   export const performance: object;
 }
