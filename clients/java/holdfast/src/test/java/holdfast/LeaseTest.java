@@ -15,4 +15,14 @@ class LeaseTest {
         lease.onSent(20, requested, plain);
         assertEquals(List.of(until, latest), List.of(lease.until(), lease.latest()));
     }
+
+    /** A node subtracts the time that a commit has taken from the lease in its response. */
+    @ParameterizedTest
+    @CsvSource({"5", "900"})
+    void slowCommitsStillReachTheMaximumHold(long commit) {
+        Lease lease = new Lease(0, 0, 60_000, 60_000, 90_000);
+        lease.onExtended(lease.renewAt(), lease.length - commit);
+        lease.onExtended(lease.renewAt(), lease.length - commit);
+        assertEquals(List.of(true, 90_000L), List.of(lease.hasReachedMaxHold(), lease.until()));
+    }
 }
