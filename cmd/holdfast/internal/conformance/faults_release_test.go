@@ -23,7 +23,7 @@ var releaseFaults = map[string]fault{
 		},
 	},
 	"releases once": {
-		mustFail: []string{"6 a release whose connection drops", "6 N after a try", "6 a release is retried every", "6 a release answered by an active"},
+		mustFail: []string{"6 a release whose connection drops", "6 N after a try", "6 a release is retried every", "6 a release answered by an active", "6 waiting releases"},
 		mayFail:  []string{"8 half-open at a release"},
 		onRequest: func(p *proxy, r *wire.Request) bool {
 			if r.Op != opRelease {
@@ -57,12 +57,17 @@ var releaseFaults = map[string]fault{
 		},
 	},
 	"gives a release up soon": {
-		mustFail: []string{"6 a release is retried every"},
+		mustFail: []string{"6 a release is retried every", "6 waiting releases"},
 		options:  []client.Option{client.WithReleaseRetry(time.Second, 200*time.Millisecond)},
 	},
 	"hammers with releases": {
-		mustFail: []string{"6 a release is retried every"},
+		mustFail: []string{"6 a release is retried every", "6 waiting releases"},
 		options:  []client.Option{client.WithReleaseRetry(5*time.Second, 2*time.Millisecond)},
+	},
+	"lets a release wait for the reconnection": {
+		mustFail: []string{"6 waiting releases"},
+		mayFail:  []string{"6 a release is retried every"},
+		options:  []client.Option{client.WithReleaseRetry(5*time.Second, 3*time.Second)},
 	},
 	"skips the release after a cancel": {
 		mustFail: []string{"6 a release whose acquire was cancelled"},

@@ -11,7 +11,9 @@ func Rules() []Rule {
 		driverRules, connectionRules, connSelectionRules, pipeliningRules, redirectRules, dropRules, releaseRules, cancelRules, leaseRules, extendRules, pingRules,
 		extendOrderingRules, boundRules, replacementRules, ticketRules, replayRules, challengeRules, foreignNodeRules, holdersRules, weightRules,
 	)
-	recommended := slices.Concat(echoRules, attemptRules, inDoubtRules, abandonedRules, unansweredRules, nodeListRules, foreignRedirectRules, frozenNodeRules, conflictRules)
+	recommended := slices.Concat(
+		echoRules, attemptRules, inDoubtRules, abandonedRules, unansweredRules, nodeListRules, foreignRedirectRules, frozenNodeRules, conflictRules, redialRules,
+	)
 	var rules []Rule
 	for i, s := range slices.Concat(required, recommended) {
 		rules = append(rules, Rule{Behaviour: s.behaviour, Name: s.name, Limits: s.limits, Recommended: i >= len(required), script: s.script})
