@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"errors"
 	"io"
 	"net"
 	"sync"
+	"syscall"
 	"testing"
 
 	"holdfast/internal/certs/certstest"
@@ -30,7 +32,11 @@ func startFront(t *testing.T, addr string, pair certstest.Pair, dial func() (net
 	t.Helper()
 	cert, err := tls.LoadX509KeyPair(pair.Cert, pair.Key)
 	check(t, err)
-	ln, err := net.Listen("tcp", addr)
+	var ln net.Listener
+	harness.Eventually(func() bool { // a child process holds an earlier listener open until it calls exec
+		ln, err = net.Listen("tcp", addr)
+		return !errors.Is(err, syscall.EADDRINUSE)
+	})
 	check(t, err)
 	f := &front{addr: ln.Addr().String()}
 	var running sync.WaitGroup

@@ -39,7 +39,7 @@ func startRenewalCluster(t *testing.T, cas authorities, mode, standby string) *r
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(readFile(t, c.cliCAs)))
 	c.client = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}, Timeout: harness.Timeout}
-	cluster := harness.NewCluster(t, 3, "HOLDFAST_CLUSTER_MODE="+mode, "HOLDFAST_SUSPICION=5s", "HOLDFAST_TLS_CA="+cas.trusted.File,
+	cluster := harness.NewCluster(t, 3, "HOLDFAST_CLUSTER_MODE="+mode, "HOLDFAST_TLS_CA="+cas.trusted.File,
 		"HOLDFAST_AUTH_TOKEN="+clientToken, "HOLDFAST_HTTP_STANDBY="+standby, "HOLDFAST_MAX_CONNECTIONS_PER_ADDRESS=100")
 	cluster.Scheme = "https"
 	for _, n := range cluster.Nodes {
