@@ -106,11 +106,11 @@ test-gate: ## what CI runs after make test; STAGES chooses stages
 	@$(TESTRUN) gate $(STAGES)
 
 .PHONY: test-all
-test-all: ## every test, as before a release; also STAGES
+test-all: ## every test; needs root. STAGES chooses stages
 	@$(TESTRUN) all $(STAGES)
 
 .PHONY: test-release
-test-release: export TEST_REGISTRIES_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/holdfast/registries
+test-release test-all soak: export TEST_REGISTRIES_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/holdfast/registries
 test-release: ## publish a release on loopback, install it; needs root
 	@tools/setup.sh
 	go -C deploy/check test -tags release -run '^TestRelease$$' -count=1 -v -timeout 1h
@@ -186,7 +186,7 @@ soak: TEST_SEED := $(shell echo $$((RANDOM << 15 | RANDOM | 1 << 30)))
 soak: export TEST_RUNTIMES := all
 soak: setup ## every test and the long runs, with a fresh seed; hours
 	@echo 'to run with the same seed: make soak TEST_SEED=$(TEST_SEED)'
-	$(TESTRUN) all
+	$(TESTRUN) test
 	MODEL_STEPS=10000000 go test ./internal/locks -run '^TestModel$$' -count=1 -v -timeout 2h
 	go test ./internal/locks -tags faults -run 'TestFaults|TestHarmless' -count=1 -v -timeout 2h
 	go test ./cmd/holdfast/internal/supervise -tags faults -run '^TestFaults$$' -count=1 -v -timeout 1h
@@ -212,6 +212,7 @@ soak: setup ## every test and the long runs, with a fresh seed; hours
 	$(MAKE) test-machines TEST_SEED=$(TEST_SEED)
 	$(MAKE) test-kubernetes
 	FUZZTIME=60 tools/fuzz.sh
+	$(TESTRUN) all
 
 .PHONY: clean
 clean: ## remove what was built

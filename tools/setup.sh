@@ -27,12 +27,12 @@ needed=( # command:package
     tsc:node-typescript # and its types
     flake8:flake8 # tools/lint.sh
     shellcheck:shellcheck
+    systemd-analyze:systemd # checks the service, which is also tested under systemd
     pgrep:procps
 )
 beyond_gate=(
     valgrind:valgrind # make bench-cost
     php:php-cli # Laravel is tested with the Redis proxy
-    systemd-analyze:systemd # the service is tested under it
     wine:wine # the programs for Windows are tested under it; it brings wine64
     qemu-x86_64:qemu-user # and holdfast run under this
     dockerd:docker.io # the image, and a cluster of containers
@@ -64,7 +64,7 @@ if [[ -n ${TEST_KUBERNETES_DIR:-} && -z ${TEST_KUBECONFIG:-} && ! -x $TEST_KUBER
     micromamba create -y -p "$TEST_KUBERNETES_DIR" -c conda-forge kubernetes-{server,node,client}=1.34 etcd=3.4 cni-plugins=1.3 coredns=1.8 </dev/null >/dev/null
 fi
 
-# Only make test-release sets this variable.
+# Only make test-release and the full tier set this variable.
 if [[ -n ${TEST_REGISTRIES_DIR:-} ]]; then extract docker-registry docker-registry; fi
 
 # Unpacks a kernel for a virtual machine. Installing the package would change how this machine boots.

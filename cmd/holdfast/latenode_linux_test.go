@@ -13,7 +13,7 @@ func TestWaitOutlastsALateNode(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	const token, late = "a-token-for-tests", "n3 is not connected"
-	c := harness.NewCluster(t, 3, "HOLDFAST_SUSPICION=5s", "HOLDFAST_AUTH_TOKEN="+token, "HOLDFAST_NATIVE_STANDBY=forward",
+	c := harness.NewCluster(t, 3, "HOLDFAST_AUTH_TOKEN="+token, "HOLDFAST_NATIVE_STANDBY=forward",
 		"HOLDFAST_HTTP_STANDBY=forward", "HOLDFAST_MAX_REQUESTS_PER_ADDRESS=1000", "HOLDFAST_MAX_WAITERS_PER_KEY=2")
 	nodes := startServers(t, c)
 	auth := "--auth-token-file=" + writeSecret(t, token)

@@ -8,13 +8,13 @@ import (
 	"testing"
 
 	. "holdfast/internal/locks"
-	"holdfast/internal/test/harness"
+	tiers "holdfast/internal/test/harness"
 )
 
 // TestDeterminism checks that the same commands produce identical replies and events under
 // different hash seeds.
 func TestDeterminism(t *testing.T) {
-	harness.Slow(t)
+	tiers.Slow(t)
 	for i := range profiles {
 		p := profiles[i]
 		first := transcriptHash(t, &p)

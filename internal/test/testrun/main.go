@@ -45,6 +45,7 @@ func run(ctx context.Context, args []string) (passed bool, err error) {
 	}
 	defer os.RemoveAll(binDir)
 	os.Setenv(harness.BinDirEnv, binDir)
+	os.Unsetenv(harness.GateEnv) // only the gate's stages have it
 	r := &runner{out: os.Stdout, logDir: "bin/test", noSkip: os.Getenv("NO_SKIP") == "1", rerunTime: 5 * time.Minute}
 	return r.run(ctx, phases)
 }

@@ -16,8 +16,10 @@ const (
 	cluster     = "holdfast/internal/test/e2e/cluster"
 	compat      = "holdfast/internal/test/e2e/compat"
 	conformance = "holdfast/cmd/holdfast/internal/conformance"
+	docs        = "holdfast/internal/test/e2e/docs"
 	e2e         = "holdfast/internal/test/e2e"
 	sim         = "holdfast/internal/test/sim"
+	testrun     = "holdfast/internal/test/testrun"
 	windows     = "holdfast/internal/test/e2e/windows"
 )
 
@@ -53,8 +55,12 @@ func ordinaryPackages() ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list the packages: %w", err)
 	}
-	others := without(strings.Fields(string(out)), slices.Concat(core, []string{archtest, cluster, compat, windows, e2e}))
+	others := without(strings.Fields(string(out)), slices.Concat(core, []string{archtest, testrun, cluster, compat, windows, e2e}))
 	return slices.Concat([]string{e2e}, others), nil // it takes longest, and mostly waits, so it starts first
+}
+
+func join(packages []string, more ...string) string {
+	return strings.Join(slices.Concat(packages, more), " ")
 }
 
 func without(all, excluded []string) []string {
@@ -92,10 +98,10 @@ func shortTier(ordinary []string, system string) []phase {
 		{{{name: "build", shell: "go list -test -export ./... >/dev/null"}}},
 		{
 			{{name: "format", shell: "make -s format"}, {name: "vet", shell: "go vet ./..."}},
-			{{name: "core", flags: "-short", packages: strings.Join(core, " ") + " " + archtest}},
+			{{name: "core", flags: "-short", packages: join(core, archtest, testrun)}},
 		},
 		{
-			{{name: "unit", flags: "-short -p 3 -parallel 4", packages: strings.Join(ordinary, " ")}},
+			{{name: "unit", flags: "-short -p 3 -parallel 4", packages: join(ordinary, compat, windows)}},
 			{clusters},
 		},
 	}

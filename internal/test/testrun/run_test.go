@@ -24,7 +24,7 @@ func runStages(t *testing.T, noSkip bool, stages ...stage) (passed bool, report 
 }
 
 func mixed(flags string, tests ...string) stage {
-	return stage{name: "mixed", env: harness.AloneEnv + "=0 " + harness.GateEnv + "=0", flags: flags, packages: "./testdata/mixed", tests: tests}
+	return stage{name: "mixed", env: harness.AloneEnv + "=0 " + harness.GateEnv + "=", flags: flags, packages: "./testdata/mixed", tests: tests}
 }
 
 func TestVerdicts(t *testing.T) {

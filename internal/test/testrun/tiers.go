@@ -2,7 +2,6 @@ package main
 
 import (
 	"slices"
-	"strings"
 
 	"holdfast/internal/test/harness"
 )
@@ -10,9 +9,9 @@ import (
 // The gate and the full tier run after make test. Both begin with the phases that need only CPU time,
 // so that no build or linter runs beside a test on the real clock.
 
-// These tests of e2e have stages of their own.
+// These tests of e2e and docs have stages of their own.
 var (
-	typeChecks   = []string{"TestPythonTypes", "TestJavaScriptTypes"}
+	typeChecks   = []string{"TestPythonTypes", "TestJavaScriptTypes", "TestGoSamplesCompile", "TestReadmeNamesExistingChecks"}
 	scriptSuites = []string{"TestPythonClient", "TestPythonFrameworks", "TestPythonFrameworkSamples", "TestJavaScriptClient", "TestJavaScriptTools"}
 	javaBuilds   = []string{"TestJavaBuilds"}
 	javaSuites   = []string{"TestJavaClient"}
@@ -26,9 +25,9 @@ var compatBuilds = []string{"TestJavaProgramsCompile", "TestGoAPI", "TestJavaAPI
 // The stages that both tiers have.
 var (
 	setup       = stage{name: "setup", shell: "tools/setup.sh"}
-	models      = stage{name: "models", packages: strings.Join(core, " ")}
-	rules       = stage{name: "archtest", packages: archtest}
-	types       = stage{name: "types", packages: e2e, tests: typeChecks}
+	models      = stage{name: "models", packages: join(core)}
+	rules       = stage{name: "archtest", packages: archtest + " " + testrun}
+	types       = stage{name: "types", packages: e2e + " " + docs, tests: typeChecks}
 	generated   = stage{name: "generated", shell: "make -s generated"} // it rewrites files that others read
 	buildJava   = stage{name: "build-java", packages: e2e, tests: javaBuilds}
 	buildCompat = stage{name: "build-compat", packages: compat, tests: compatBuilds}
@@ -38,37 +37,40 @@ var (
 		tests: []string{"TestFaultyClients", "TestEveryRuleIsBrokenByAFault", "TestGoClient", "TestOtherLanguages"}}
 )
 
-// unraced lists the packages that the gate tests without the race detector. They have no concurrent
-// code, or test it in other processes, which the detector does not see.
-var unraced = []string{
-	e2e, e2e + "/docs", e2e + "/access", "holdfast/internal/web/ui", "holdfast/examples",
-	"holdfast/internal/config", "holdfast/internal/test/testrun",
-}
+// unraced lists the packages that the gate tests without the race detector. Their time goes into other
+// processes, such as servers and a browser, which the detector does not see.
+var unraced = []string{e2e, docs, e2e + "/access", "holdfast/internal/web/ui", "holdfast/examples"}
+
+// stress lists the tests of e2e that load a node in their own process, for the race detector.
+var stress = []string{"TestSixtyFourClientsOnEightKeys"}
 
 // gate is what CI runs after make test. It checks each behaviour once.
 func gate(ordinary []string) []phase {
-	raced := strings.Join(without(ordinary, unraced), " ")
+	raced := join(without(ordinary, unraced))
 	phases := []phase{
 		{{setup}, {models}},
 		{
 			{
-				{name: "build-race", shell: "go list -race -test -export " + raced + " " + belief + " >/dev/null"},
+				{name: "build-race", shell: "go list -race -test -export " + raced + " " + e2e + " " + belief + " >/dev/null"},
 				{name: "belief-race", flags: "-race", packages: belief, tests: []string{"TestBeliefs"}, args: "-histories 5"},
 				buildCompat,
 				buildJava,
 			},
 			{
 				{name: "check", shell: "make -sk vet cross-gate lint workflows tidy todo vulnerabilities"},
-				{name: "chart-lint", module: "deploy/check", packages: ".", tests: []string{"TestChartLint"}},
+				{name: "deploy-lint", module: "deploy/check", packages: ".", tests: []string{"TestChartLint", "TestSystemdUnit"}},
 				rules,
 				types,
 			},
 		},
 		{{generated}},
-		{{{name: "race", flags: "-race -p 3 -parallel 4", packages: raced}}},
+		{{
+			{name: "race", flags: "-race -p 3 -parallel 4", packages: raced},
+			{name: "stress", flags: "-race", packages: e2e, tests: stress},
+		}},
 		{
 			{
-				{name: "programs", flags: "-p 2 -parallel 4", packages: strings.Join(unraced, " "), skip: ownStage},
+				{name: "programs", flags: "-p 2 -parallel 4", packages: join(unraced), skip: slices.Concat(ownStage, stress)},
 				{name: "cluster", flags: "-parallel 4", packages: cluster},
 			},
 			{java, {name: "compat", flags: "-parallel 4", packages: compat, skip: compatBuilds}},
@@ -114,7 +116,7 @@ func fullTier(ordinary []string) []phase {
 		{{generated}},
 		{
 			{
-				{name: "race", flags: "-race -p 3 -parallel 4", packages: strings.Join(ordinary, " "), skip: ownStage},
+				{name: "race", flags: "-race -p 3 -parallel 4", packages: join(ordinary), skip: ownStage},
 				{name: "cluster", flags: "-race -parallel 4", packages: cluster},
 				{name: "compat", flags: "-race -parallel 6 -timeout 1h", packages: compat, skip: compatBuilds},
 				{name: "cancels", packages: cluster, tests: []string{"TestCancelsLeaveNothing"}, args: "-cancels 100000"},
@@ -135,7 +137,7 @@ func fullTier(ordinary []string) []phase {
 			{name: "timed", env: harness.AloneEnv + "=1", flags: "-p 1", timed: true},
 			{name: "demos", module: "deploy/check", flags: "-parallel 2", packages: ".", tests: demos},
 			{name: "fuzz", shell: "FUZZTIME=5 FUZZTARGETS='" + fuzzed + "' tools/fuzz.sh"},
-			{name: "release", shell: "make -s test-release"},
+			{name: "release", module: "deploy/check", flags: "-tags release -timeout 1h", packages: ".", tests: []string{"TestRelease"}},
 		}},
 	}
 }

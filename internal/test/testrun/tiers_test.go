@@ -76,14 +76,20 @@ func TestSelections(t *testing.T) {
 // The gate runs the tests of every package of the main module, except those that need Wine.
 func TestGateHasEveryPackage(t *testing.T) {
 	ordinary := mustListPackages(t)
-	var tested []string
+	var tested, raced []string
 	for _, s := range stagesOf(gate(ordinary)) {
 		if len(s.tests) == 0 {
 			tested = append(tested, strings.Fields(s.packages)...)
 		}
+		if len(s.tests) == 0 && slices.Contains(strings.Fields(s.flags), "-race") {
+			raced = append(raced, strings.Fields(s.packages)...)
+		}
 	}
-	if missing := without(slices.Concat(ordinary, core, []string{archtest, cluster, compat}), tested); len(missing) > 0 {
+	if missing := without(slices.Concat(ordinary, core, []string{archtest, testrun, cluster, compat}), tested); len(missing) > 0 {
 		t.Errorf("the gate leaves out %v", missing)
+	}
+	if missing := without(ordinary, slices.Concat(raced, unraced)); len(missing) > 0 {
+		t.Errorf("the gate runs %v without the race detector", missing)
 	}
 }
 
