@@ -122,3 +122,14 @@ func TestOtherRequestsKeepTheReconnectInterval(t *testing.T) {
 		}
 	})
 }
+
+// Any address may be the one whose node is back.
+func TestReleaseDialsEveryAddress(t *testing.T) {
+	inBubble(t, 3, func(h *harness) {
+		h.client = h.newClient([]string{"n2:7620", "n3:7620", "n1:7620"}, WithReconnect(24*time.Hour))
+		l := h.acquire("jobs")
+		h.refuseDials()
+		time.AfterFunc(4700*time.Millisecond, func() { h.net.SetMode("n1:7620", fakeserver.Serving) })
+		h.release(l)
+	})
+}
