@@ -133,3 +133,31 @@ func TestReleaseDialsEveryAddress(t *testing.T) {
 		h.release(l)
 	})
 }
+
+// A waiting release must not slow down the dials that a redirect or a bound lock asks for.
+func TestLongRetryIntervalDelaysNoOtherDial(t *testing.T) {
+	t.Run("redirect", func(t *testing.T) {
+		inBubble(t, 2, func(h *harness) {
+			h.dial(WithReconnect(24*time.Hour), WithReleaseRetry(time.Minute, 10*time.Second))
+			l := h.acquire("jobs")
+			h.net.SetMode("n1:7620", fakeserver.Refusing)
+			h.nodes[0].CutAll()
+			synctest.Wait()
+			began := time.Now()
+			time.AfterFunc(time.Second, func() { h.net.SetMode("n1:7620", fakeserver.Serving) })
+			h.release(l)
+			h.checkElapsed(began, time.Second, 2*minRedialInterval)
+		})
+	})
+	t.Run("bound lock", func(t *testing.T) {
+		inBubble(t, 2, func(h *harness) {
+			h.dial(WithReconnect(24*time.Hour), WithReleaseRetry(time.Minute, 10*time.Second))
+			l := h.acquire("jobs", BoundToConnection())
+			h.refuseDials()
+			time.Sleep(time.Second)
+			h.net.SetMode("n1:7620", fakeserver.Serving)
+			time.Sleep(15 * time.Second)
+			h.checkErr(l.Err())
+		})
+	})
+}
