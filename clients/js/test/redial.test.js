@@ -3,13 +3,19 @@
 import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import net from "node:net";
+import { Client } from "../src/index.js";
 import { simulated, sleep } from "./simulated.js";
 
 /** @typedef {import("./simulated.js").SimulatedNode} SimulatedNode */
-/** @typedef {import("../index.js").Client} Client */
 
 /** A reconnect interval that finds no node. */
 const RARELY = { reconnectMs: 86_400_000 };
+
+function refusedSocket() {
+  const socket = Object.assign(new EventEmitter(), { unref() {}, setNoDelay() {}, setKeepAlive() {}, destroy() {} });
+  process.nextTick(() => socket.emit("error", new Error("connection refused")));
+  return socket;
+}
 
 /**
  * Ends the node's connections, and refuses dials for `ms`.
@@ -25,9 +31,7 @@ async function stop(node, ms) {
   net.connect = () => {
     if (performance.now() >= back) return connect();
     refused.push(performance.now());
-    const socket = Object.assign(new EventEmitter(), { unref() {}, setNoDelay() {}, setKeepAlive() {}, destroy() {} });
-    process.nextTick(() => socket.emit("error", new Error("connection refused")));
-    return socket;
+    return refusedSocket();
   };
   for (const link of node.links) link.destroy();
   await sleep(1);
@@ -78,6 +82,14 @@ for (const [reconnectMs, least, most] of [[RARELY.reconnectMs, 25, 29], [50, 180
     assert.ok(refused.length >= least && refused.length <= most, `${refused.length} dials`);
   });
 }
+
+simulated("a release dials every address", RARELY, async (_, node) => {
+  await stop(node, 4700);
+  const { connect } = net;
+  net.connect = ({ port }) => (port === 3 ? connect() : refusedSocket());
+  const client = new Client(["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"], RARELY);
+  await client.release("jobs", 7).finally(() => client.close());
+});
 
 simulated("the dials end with the release", RARELY, async (client, node) => {
   const lock = await client.acquire("jobs");
