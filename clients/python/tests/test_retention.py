@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import unittest
 import weakref
 from collections.abc import Awaitable, Callable
-from contextvars import ContextVar
+from contextvars import Context, ContextVar
 from typing import Any
+from unittest import mock
 
 import holdfast
+from holdfast._member import Member
 from simulated import SimulatedTest
 
 
@@ -53,6 +56,21 @@ class Retention(SimulatedTest):
                 gc.collect()
                 self.assertIsNone(reference())
 
+    async def test_connections_keep_no_context_of_the_first_call(self) -> None:
+        await self.connect()
+        client = await asyncio.to_thread(holdfast.AsyncClient)  # without an event loop, as in a module: it connects on first use
+        self.addAsyncCleanup(client.close)
+
+        async def handle_request() -> weakref.ref[RequestData]:
+            current.set(RequestData())
+            await release(client)
+            return weakref.ref(current.get())
+
+        reference = await asyncio.create_task(handle_request())
+        await asyncio.sleep(2)
+        gc.collect()
+        self.assertIsNone(reference())
+
     async def test_expiry_is_reported_in_the_context_of_the_acquire(self) -> None:
         client, _ = await self.connect()
         seen: list[RequestData | None] = []
@@ -60,3 +78,20 @@ class Retention(SimulatedTest):
         await client.lock("jobs", lease=1, on_lost=lambda _: seen.append(current.get(None))).acquire()
         await asyncio.sleep(2)
         self.assertEqual(seen, [current.get()])
+
+
+class ThreadRetention(unittest.TestCase):
+    def test_thread_keeps_no_context_of_the_first_call(self) -> None:
+        """In free-threaded Python, a thread inherits the context of its starter."""
+        self.enterContext(mock.patch.object(Member, "run", mock.AsyncMock()))
+        client = holdfast.Client()
+        self.addCleanup(client.close)
+
+        def handle_request() -> weakref.ref[RequestData]:
+            current.set(RequestData())
+            client.status()
+            return weakref.ref(current.get())
+
+        reference = Context().run(handle_request)
+        gc.collect()
+        self.assertIsNone(reference())
