@@ -11,6 +11,7 @@ import weakref
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
 from contextlib import closing, suppress
+from contextvars import Context
 from typing import Any, Generic, NoReturn, TypeVar
 
 from . import _errors
@@ -194,7 +195,7 @@ class CoreThread:
         """Returns once the core runs, or else the reason why it never will."""
         if not self._started:
             self._refuse_own_thread()
-            threading.Thread(target=self._run, name="holdfast", daemon=True).start()
+            Context().run(threading.Thread(target=self._run, name="holdfast", daemon=True).start)  # it may inherit the context
             with self._starting:
                 pass
         return self._failure
