@@ -60,6 +60,18 @@ class Redial(SimulatedTest):
                     await lock.acquire()
                     await self.assert_finds_node(node, op, call)
 
+    async def test_release_dials_every_address(self) -> None:
+        client, node = await self.connect(addresses=["127.0.0.1:1", "127.0.0.1:2"], reconnect=NEVER)
+        connect = Member._connect
+
+        async def dial(member: Member, connection: Connection) -> None:
+            if member.address == "127.0.0.1:1":
+                raise ConnectionRefusedError
+            await connect(member, connection)
+
+        self.enterContext(mock.patch.object(Member, "_connect", dial))
+        await self.assert_finds_node(node, "R", lambda: client.release("other", 7))
+
     async def test_automatic_extension_finds_it(self) -> None:
         client, node = await self.connect(reconnect=NEVER)
         await client.lock("jobs", lease=9, auto_extend=True).acquire()
