@@ -122,3 +122,22 @@ func TestMaintainReplacesAnOutdatedMarkAtTheEnd(t *testing.T) {
 		})
 	}
 }
+
+// A shutdown does not wait for another write while the mark is still ahead of the clock.
+func TestMaintainKeepsACurrentMarkAtTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		stores := 0
+		store := func(uint64) error {
+			stores++
+			time.Sleep(ReserveAhead - time.Millisecond)
+			cancel()
+			return nil
+		}
+		Maintain(ctx, store, nil, func() uint64 { return 1 }, func(uint64) {}, nil)
+		if stores != 1 {
+			t.Errorf("%d writes, want 1", stores)
+		}
+	})
+}
