@@ -3,6 +3,7 @@ package belief
 import (
 	"context"
 	"io"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -38,6 +39,31 @@ func TestTokensRiseAfterACrashWithSlowDisks(t *testing.T) {
 		if !failedOver {
 			t.Errorf("seed %d: none of %d tokens is from a successor", seed, len(tokens))
 		}
+	}
+}
+
+// A write that a disk has stalled leaves an outdated mark. A shutdown replaces it only where tokens may
+// have passed it, because another slow write could make the shutdown time out.
+func TestWhichNodesReplaceAnOutdatedMarkAtShutdown(t *testing.T) {
+	for mode, want := range map[string]bool{"async": true, "raft": false, "single": false} {
+		synctest.Test(t, func(t *testing.T) {
+			s := defaultSetup()
+			s["mode"] = mode
+			w, stop := newWorld(s, newLockedRand(1), io.Discard)
+			defer stop()
+			time.Sleep(probesBeginAt)
+			p := w.activeProcess()
+			w.withLock(func() { w.disks[p.rank].stalledUntil = time.Now().Add(10 * sec) })
+			time.Sleep(5 * sec)
+			clock := uint64(p.node.MarkAhead(0))
+			p.signals <- syscall.SIGTERM
+			<-p.exited
+			w.withLock(func() {
+				if got := w.disks[p.rank].mark > clock; got != want {
+					t.Errorf("mode %s: the mark was replaced: %v, want %v", mode, got, want)
+				}
+			})
+		})
 	}
 }
 
