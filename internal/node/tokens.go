@@ -25,19 +25,22 @@ const markHeadroom = 500 * time.Millisecond
 
 // MarkStored reports the high-water mark that is now on disk, or 0 if none can be stored. After a
 // process pause the clock may be past the mark, and tokens must not follow it until a new mark is
-// stored.
-//
-// A node with peers in priority mode follows the clock regardless. Its predecessor may have issued
-// tokens that it never saw, and only the clock puts its own above those.
+// stored, unless TokensMayPassMark.
 func (n *Node) MarkStored(mark locks.Token) {
-	hasPriorityPeers := n.cluster != nil && !n.linearizable && len(n.cluster.Machine.Names) > 1
 	upTo := locks.Token(math.MaxUint64)
-	if mark > 0 && !hasPriorityPeers {
+	if mark > 0 && !n.TokensMayPassMark() {
 		upTo = mark - locks.Token(markHeadroom/tokenTick)<<3
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.table.FollowClock(upTo)
+}
+
+// TokensMayPassMark reports whether tokens follow the clock past the stored high-water mark. They do
+// on a node with peers in priority mode. Its predecessor may have issued tokens that it never saw, and
+// only the clock puts its own above those.
+func (n *Node) TokensMayPassMark() bool {
+	return n.cluster != nil && !n.linearizable && len(n.cluster.Machine.Names) > 1
 }
 
 // TokenJumped returns a channel that signals when the highest known token has jumped, as on

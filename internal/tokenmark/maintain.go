@@ -15,23 +15,22 @@ const (
 )
 
 // Maintain passes the mark that nextMark returns to store, once a second and whenever jumped signals, until
-// ctx ends. If a slow disk or a pause has let the clock pass the mark by then, it stores one more.
+// ctx ends. It returns whether a slow disk or a pause has let the clock pass the mark by then.
 // After each attempt it calls onStored with the mark, or with 0 if the write failed. It calls report
 // with the first error, again every minute while the failure lasts, and with nil on recovery.
-func Maintain(ctx context.Context, store func(uint64) error, jumped <-chan struct{}, nextMark func() uint64, onStored func(uint64), report func(error)) {
+func Maintain(ctx context.Context, store func(uint64) error, jumped <-chan struct{}, nextMark func() uint64, onStored func(uint64), report func(error)) (outdated bool) {
 	ticker := time.NewTicker(storeInterval)
 	defer ticker.Stop()
 	var reported time.Time // zero unless writes are failing
 	reservedAt := time.Now()
-	for last := false; !last; {
+	for {
 		select {
 		case <-ctx.Done():
 		case <-ticker.C:
 		case <-jumped:
 		}
-		last = ctx.Err() != nil
-		if last && time.Since(reservedAt) < ReserveAhead {
-			return
+		if ctx.Err() != nil {
+			return time.Since(reservedAt) >= ReserveAhead
 		}
 		reservedAt = time.Now()
 		mark := nextMark()

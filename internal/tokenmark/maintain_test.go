@@ -102,42 +102,20 @@ func TestMaintainReportsFailures(t *testing.T) {
 	})
 }
 
-// Tokens may have passed a mark that took long to write, so a shutdown stores one more.
-func TestMaintainReplacesAnOutdatedMarkAtTheEnd(t *testing.T) {
-	for range 20 { // a tick is due at the end too, and select chooses at random
+// A mark is outdated once its reservation has run out, counted from before its write.
+func TestMaintainReportsAnOutdatedMark(t *testing.T) {
+	for delay, want := range map[time.Duration]bool{ReserveAhead - time.Millisecond: false, ReserveAhead: true} {
 		synctest.Test(t, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			start := time.Now()
-			var stored uint64
-			store := func(mark uint64) error {
-				time.Sleep(10 * time.Second)
-				stored = mark
+			store := func(uint64) error {
+				time.Sleep(delay)
+				cancel()
 				return nil
 			}
-			Maintain(ctx, store, nil, func() uint64 { return uint64(time.Since(start) + ReserveAhead) }, func(uint64) {}, nil)
-			if mark := time.Duration(stored); mark < 5*time.Second {
-				t.Fatalf("the last mark is for %v, but tokens were issued for 5s", mark)
+			if got := Maintain(ctx, store, nil, func() uint64 { return 1 }, func(uint64) {}, nil); got != want {
+				t.Errorf("after a write of %v: outdated is %v, want %v", delay, got, want)
 			}
 		})
 	}
-}
-
-// A shutdown does not wait for another write while the mark is still ahead of the clock.
-func TestMaintainKeepsACurrentMarkAtTheEnd(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		stores := 0
-		store := func(uint64) error {
-			stores++
-			time.Sleep(ReserveAhead - time.Millisecond)
-			cancel()
-			return nil
-		}
-		Maintain(ctx, store, nil, func() uint64 { return 1 }, func(uint64) {}, nil)
-		if stores != 1 {
-			t.Errorf("%d writes, want 1", stores)
-		}
-	})
 }
