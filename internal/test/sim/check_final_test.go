@@ -40,13 +40,13 @@ func TestFinalCheckOfShortenedLease(t *testing.T) {
 			c.grants[token] = &grantRecord{key: keyName(0), position: at, acknowledged: true,
 				latestExpiry: w.now + longLease, leases: []leaseRecord{{position: at, deadline: w.now + longLease}}}
 			if tc.sent {
-				c.recordRequest(nil, locks.Command{Op: locks.OpExtend, Ref: 1, Token: token, Lease: finalLease, Final: true})
+				c.recordRequest(&clientConn{proc: p}, locks.Command{Op: locks.OpExtend, Ref: 1, Token: token, Lease: finalLease, Final: true})
 			}
 			if tc.applied {
 				c.observeEvents(p, at, []locks.Event{{Kind: locks.EventExtend, Token: token, Lease: finalLease}})
 			}
 			if tc.released {
-				c.recordRequest(nil, locks.Command{Op: locks.OpRelease, Ref: 2, Token: token})
+				c.recordRequest(&clientConn{proc: p}, locks.Command{Op: locks.OpRelease, Ref: 2, Token: token})
 			}
 			w.run(tc.elapsed)
 			if c.checkFinalState(p); (c.violation != "") != tc.lost {
