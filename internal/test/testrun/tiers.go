@@ -71,10 +71,11 @@ func gate(ordinary []string) []phase {
 		{
 			{
 				{name: "programs", flags: "-p 2 -parallel 4", packages: join(unraced), skip: slices.Concat(ownStage, stress)},
-				{name: "cluster", flags: "-parallel 4", packages: cluster},
+				{name: "compat", flags: "-parallel 4", packages: compat, skip: compatBuilds},
+				drivers,
 			},
-			{java, {name: "compat", flags: "-parallel 4", packages: compat, skip: compatBuilds}},
-			{scripts, drivers},
+			{java, {name: "cluster", flags: "-parallel 4", packages: cluster}}, // This lane and the next mostly wait.
+			{scripts},
 		},
 	}
 	for _, l := range slices.Concat(phases...) {
