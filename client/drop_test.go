@@ -59,7 +59,9 @@ func TestAcquireGivesUpInACrashLoop(t *testing.T) {
 					if r.Op != wire.OpAcquire || r.Attempt == wire.AttemptFindOnly {
 						return false
 					}
-					requests.Add(1)
+					if r.Attempt != wire.AttemptLast { // the cleanup's lookup is no try
+						requests.Add(1)
+					}
 					h.nodes[0].CutAll()
 					return true
 				})

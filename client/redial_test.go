@@ -116,8 +116,10 @@ func TestOtherRequestsKeepTheReconnectInterval(t *testing.T) {
 		h.acquire("held", WithLease(time.Hour), WithAutoExtend())
 		dials := h.refuseDials()
 		h.startAcquire(h.Context(), "jobs")
+		time.Sleep(6 * time.Second) // a replay that still finds the second connection open starts a cleanup
+		before := dials()
 		time.Sleep(24 * time.Second)
-		if n := dials(); n > 22 {
+		if n := dials() - before; n > 22 {
 			h.Errorf("got %d dials in 24 s, want at most 11 for each connection", n)
 		}
 	})
