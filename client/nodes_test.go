@@ -348,6 +348,23 @@ func TestFrozenRelayDelaysNoRequest(t *testing.T) {
 	})
 }
 
+// n1 became active after its own welcome, so only the relay's welcome has shown that.
+func TestDirectConnectionIsUsedAfterARelaysWelcome(t *testing.T) {
+	inBubble(t, 2, func(h *harness) {
+		h.nodes[0].SetRole(wire.RoleStandby, "", "")
+		freeze := h.dialThroughRelays("")
+		h.nodes[0].SetRole(wire.RoleActive, "", "")
+		h.client.mu.Lock()
+		h.client.endpoints[1].nc.Close()
+		h.client.mu.Unlock()
+		time.Sleep(2 * time.Second) // it reconnects
+		freeze("n2:7620")
+		began := time.Now()
+		h.release(h.acquire("jobs"))
+		h.checkElapsed(began, 0, 0)
+	})
+}
+
 // The step-down is known from another connection, and the frozen relay never passes on its own redirect.
 func TestWaiterLeavesAFrozenRelayAfterAStepDown(t *testing.T) {
 	for _, successor := range [][2]string{{"n3:7620", "n3"}, {}} {
