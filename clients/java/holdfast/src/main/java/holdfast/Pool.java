@@ -201,12 +201,26 @@ final class Pool {
     /** The reply to {@code request} has shown that its node is active. */
     void onActive(Request request) {
         serving.add(request.connection());
+        probeOthersTo(request.connection().welcome);
         if (proof == null || loop.running() - proofAt >= WAKE_UP) {
             closeReplaced();
             proof = request;
             proofAt = loop.running();
         }
         reroute();
+    }
+
+    /**
+     * A node that becomes active does not tell its open connections, and the search ends once a relay serves. The instance must
+     * match, or the redirect of a standby with the same name would restart the search without a pause.
+     */
+    private void probeOthersTo(Welcome active) {
+        for (Connection c : connections) {
+            boolean sameNode = c.welcome.node().equals(active.node()) && c.welcome.instance().equals(active.instance());
+            if (sameNode && c.isOpen() && !c.isSilent() && !serving.contains(c)) {
+                discovery.probe(c);
+            }
+        }
     }
 
     void onUnavailable(Connection connection) {
