@@ -119,7 +119,9 @@ class Crowd:
             await lock.acquire()
         active = self._test.cluster.nodes[0]
         for i in range(WAITERS):
-            self._line.append(asyncio.create_task(self._wait(i)))
+            waiter = asyncio.create_task(self._wait(i))
+            self._test.addCleanup(waiter.cancel)  # or their tracebacks would hide the reason for a failure
+            self._line.append(waiter)
             await asyncio.to_thread(active.await_lock, "line", waiters_total=i + 1)
 
     async def _wait(self, i: int) -> None:
@@ -208,9 +210,16 @@ class Failovers(ClusterTest):
         await self.ride_out(client, first.pause, lambda: first.signal(signal.SIGCONT))
 
 
+def disable_debug_mode(_event: object = None) -> None:
+    """Debug mode records a traceback for each future and callback. With 200 tasks on a busy machine, a turn of the event loop
+    then takes a second, and a lease can expire during a reconnection."""
+    asyncio.get_running_loop().set_debug(False)
+
+
 class RollingRestart(ClusterTest):
     async def test_nobody_notices(self) -> None:
-        client = await self.connect()
+        disable_debug_mode()
+        client = await self.connect(observer=disable_debug_mode)  # the sync client calls it in its own event loop
         crowd = Crowd(self, client)
         await crowd.gather()
         load = Load(self, client, 200 - WAITERS)
