@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -95,4 +96,28 @@ func notInSyncMessage(to string) string {
 		return "no standby is in sync with this node"
 	}
 	return fmt.Sprintf("%s is not in sync with this node", to)
+}
+
+type memberInput struct{ name string }
+
+var memberSchema = params.Schema[memberInput]{
+	params.Required("name", func(in *memberInput) *string { return &in.name }, params.Label),
+}
+
+func (s *Server) removeMember(r *http.Request, in memberInput) *reply.Response {
+	if c := callerOf(r); !c.HasAll(auth.Operate) {
+		return s.rejectForbidden(r, c, c.Refusal(auth.Operate, ""), "")
+	}
+	res, result := reply.OK(&reply.Result{Status: "removed"}, "removed"), "removed"
+	switch err := s.node.RemoveMember(r.Context(), in.name); {
+	case err == nil:
+	case errors.Is(err, node.ErrNotActive) || r.Context().Err() != nil:
+		res, result = s.redirectResponse(r, s.activeNode()), "moved"
+	case errors.Is(err, node.ErrNoMember):
+		res, result = reply.Invalid("name", err.Error()), reply.BadRequest
+	default:
+		res, result = reply.Fail(reply.NotRemovable, err.Error()), reply.NotRemovable
+	}
+	s.audit(r, feed.Notice{Action: "remove-member", Node: in.name, Result: result})
+	return res
 }

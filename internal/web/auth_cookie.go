@@ -26,7 +26,7 @@ import (
 // The key is the cluster secret, so that every node accepts the cookie, or else a random key of
 // this process. The auth token cannot be derived from the cookie, nor the cookie forged from the
 // tokens file. A cookie has the token's current rights, and is valid until it expires, the token is
-// revoked, or the browser signs out (logout.go).
+// revoked, or the browser signs out (auth_logout.go).
 const (
 	cookieVersion    = 2
 	cookieMACLabel   = "holdfast cookie 2\n"
