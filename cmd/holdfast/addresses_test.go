@@ -3,16 +3,12 @@ package main
 import (
 	"io"
 	"net"
-	"net/url"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 
-	"holdfast/cmd/holdfast/internal/discover"
 	"holdfast/internal/test/fakeserver"
 	"holdfast/internal/test/harness"
 	"holdfast/wire"
@@ -96,19 +92,6 @@ func TestNoAdviceToStartAServer(t *testing.T) {
 	}
 }
 
-func TestWarnsAboutMistakenAddrVars(t *testing.T) {
-	for env, warns := range map[string]bool{
-		"HOLDFAST_PORT=8000": true, "HOLDFAST_HTTP_ADDR=n1:7621": true, "HOLDFAST_ADDR=n1 HOLDFAST_ADDRS=n2": true,
-		"HOLDFAST_HTTP_ADDR=0.0.0.0:7621": false, "HOLDFAST_PORT=8000 HOLDFAST_ADDRS=n2": false,
-	} {
-		var stderr strings.Builder
-		newApp(strings.Fields(env), nil, &stderr).addressLists(&httpFlags{})
-		if strings.Contains(stderr.String(), "is ignored") != warns {
-			t.Errorf("%s: %q", env, &stderr)
-		}
-	}
-}
-
 func TestDiscoveryUnderABasePath(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "HOLDFAST_BASE_PATH=/locks")
@@ -174,13 +157,5 @@ func TestNoPortIsGuessedThroughATunnel(t *testing.T) {
 	s.mustRunCLI("show", "direct", "--addr", s.nativeAddr)
 	if o := s.runCLI("acquire", "partly", "--http", s.httpAddr+","+web); o.code != 0 || !strings.Contains(o.stderr, "set --addr") {
 		t.Errorf("one of two addresses is a tunnel: %+v", o)
-	}
-}
-
-func TestNoPortIsGuessedForANodeThatIsDown(t *testing.T) {
-	var got connTarget
-	got.applyDiscovery([]*url.URL{{Host: "n1:7621"}, {Host: "n2:7621"}}, []discover.Native{{Addr: "n1:9000"}, {}}, []error{nil, syscall.ECONNREFUSED})
-	if !slices.Equal(got.addrs, []string{"n1:9000"}) || len(got.undiscovered) != 1 {
-		t.Errorf("%+v", got)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
-	"fmt"
 	"io"
 	"math/big"
 	"net"
@@ -25,6 +24,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"holdfast/cmd/holdfast/internal/child"
+	"holdfast/cmd/holdfast/internal/cli"
+	"holdfast/cmd/holdfast/internal/goldentest"
 	"holdfast/internal/test/fakeserver"
 )
 
@@ -38,7 +39,7 @@ func allCommands(cmd *cobra.Command) []*cobra.Command {
 }
 
 func TestHelp(t *testing.T) {
-	for _, cmd := range allCommands(newRootCmd(newApp(nil, nil, nil))) {
+	for _, cmd := range allCommands(newRootCmd(cli.NewApp("test", nil, nil, nil))) {
 		name := cmd.Name()
 		if name == "run" && !child.AwaitsDaemons {
 			name += "-macos"
@@ -48,30 +49,17 @@ func TestHelp(t *testing.T) {
 		if o.code != 0 || o.stderr != "" {
 			t.Errorf("%s: %+v", cmd.CommandPath(), o)
 		}
-		checkGolden(t, filepath.Join("testdata", "help", name+".txt"), o.stdout)
+		goldentest.Check(t, filepath.Join("testdata", "help", name+".txt"), o.stdout)
 		if !strings.Contains(o.stdout, "\nExamples:\n") {
 			t.Errorf("%s has no example", cmd.CommandPath())
 		}
 	}
 }
 
-func checkGolden(t *testing.T, name, got string) {
-	t.Helper()
-	if *rewriteGolden {
-		if err := os.WriteFile(name, []byte(got), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	if want := mustReadFile(t, name); got != want {
-		t.Errorf("%s differs; if that is meant: go test ./cmd/holdfast -run %s -rewrite\n%s", name, t.Name(), got)
-	}
-}
-
 // docs/reference/cli.md must mention every command and flag.
 func TestDocsMentionEveryCommandAndFlag(t *testing.T) {
 	page := mustReadFile(t, "../../docs/reference/cli.md")
-	for _, cmd := range allCommands(newRootCmd(newApp(nil, nil, nil))) {
+	for _, cmd := range allCommands(newRootCmd(cli.NewApp("test", nil, nil, nil))) {
 		if path := cmd.CommandPath(); !strings.Contains(page, path) {
 			t.Errorf("docs/reference/cli.md does not mention %s", path)
 		}
@@ -85,7 +73,7 @@ func TestDocsMentionEveryCommandAndFlag(t *testing.T) {
 
 // The first table of docs/reference/cli.md lists exactly the commands that the program has.
 func TestDocsCommandTable(t *testing.T) {
-	root := newRootCmd(newApp(nil, nil, nil))
+	root := newRootCmd(cli.NewApp("test", nil, nil, nil))
 	var want []string
 	for _, cmd := range allCommands(root) {
 		if !cmd.HasSubCommands() {
@@ -175,45 +163,6 @@ func TestCompletion(t *testing.T) {
 	}
 }
 
-func TestParseAddrs(t *testing.T) {
-	for list, want := range map[string]string{
-		"7630\n:7640 n1,":         "127.0.0.1:7630 127.0.0.1:7640 n1:7620",
-		"127.0.0.1:1":             "127.0.0.1:1",
-		"n1, n2:7630 ,n1:7620":    "n1:7620 n2:7630",
-		"[::1]:7630,::1,[fe80::]": "[::1]:7630 [::1]:7620 [fe80::]:7620",
-	} {
-		if got, err := parseAddrs(list); err != nil || strings.Join(got, " ") != want {
-			t.Errorf("%q: %q, %v; want %q", list, got, err, want)
-		}
-	}
-	for _, list := range []string{",", "n1:0", "n1:65536", "n1:http", "http://n1:7621", "a:b:c"} {
-		if got, err := parseAddrs(list); err == nil {
-			t.Errorf("%q: %q; want an error", list, got)
-		}
-	}
-}
-
-func TestParseHTTPAddrs(t *testing.T) {
-	for list, want := range map[string]string{
-		"n1":                             "http://n1:7621",
-		"n1, https://N2/ ,n1:7621,n3:80": "http://n1:7621 https://N2:443 http://n3:80",
-		"n1/locks,https://n2/a/b/":       "http://n1:7621/locks https://n2:443/a/b",
-		"http://[::1],::1":               "http://[::1]:80 http://[::1]:7621",
-	} {
-		if got, err := parseHTTPAddrs(list, false); err != nil || strings.Trim(fmt.Sprint(got), "[]") != strings.Trim(want, "[]") {
-			t.Errorf("%q: %v, %v; want %s", list, got, err, want)
-		}
-	}
-	if got, err := parseHTTPAddrs("n1", true); err != nil || got[0].String() != "https://n1:7621" {
-		t.Errorf("with TLS: %v, %v", got, err)
-	}
-	for _, list := range []string{"", ",", "ftp://n1", "http://", "http://u:p@n1", "http://n1/locks?x", "http:/n1", "http://n1?x", "n1:0", "http://n1:http"} {
-		if got, err := parseHTTPAddrs(list, false); err == nil {
-			t.Errorf("%q: %v; want an error", list, got)
-		}
-	}
-}
-
 func TestAddressPrecedence(t *testing.T) {
 	for name, c := range map[string]struct {
 		env, args []string
@@ -224,20 +173,12 @@ func TestAddressPrecedence(t *testing.T) {
 		"empty variable":       {[]string{"HOLDFAST_ADDRS="}, nil, "127.0.0.1:7620"},
 		"flag before variable": {[]string{"HOLDFAST_ADDRS=n1"}, []string{"--addr", "n3"}, "n3:7620"},
 	} {
-		a := newApp(c.env, nil, io.Discard)
+		a := cli.NewApp("test", c.env, nil, io.Discard)
 		if err := newRootCmd(a).ParseFlags(c.args); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := a.resolveTarget(""); err != nil || strings.Join(got.addrs, " ") != c.want {
+		if got, err := a.ResolveTarget(""); err != nil || strings.Join(got.Addrs, " ") != c.want {
 			t.Errorf("%s: %v, %v; want %s", name, got, err, c.want)
-		}
-	}
-}
-
-func TestParseTicket(t *testing.T) {
-	for _, s := range []string{"", "0", strings.Repeat("0", 32), strings.Repeat("a", 31), strings.Repeat("a", 33), strings.Repeat("g", 32), strings.Repeat("a", 1000)} {
-		if got, err := parseTicket(s); err == nil {
-			t.Errorf("%q: %x; want an error", s, got)
 		}
 	}
 }
@@ -345,7 +286,7 @@ func TestTLS(t *testing.T) {
 			}
 			if strings.Contains(c.stderr, "--tls") { // acquire detects the other errors too, but only after a timeout
 				o := runCLI(t.Context(), nil, append([]string{"acquire", "job", "--addr", c.addr}, c.args...)...)
-				if o.code != exitFailure || !strings.Contains(o.stderr, c.stderr) || strings.Contains(o.stderr, adviceNoServer) {
+				if o.code != exitFailure || !strings.Contains(o.stderr, c.stderr) || strings.Contains(o.stderr, cli.AdviceNoServer) {
 					t.Errorf("acquire: %+v; want %q", o, c.stderr)
 				}
 			}

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"holdfast/internal/test/harness"
-
 	"github.com/gdamore/tcell/v3/vt"
 	"golang.org/x/sys/unix"
+
+	"holdfast/internal/test/harness"
 )
 
 // emulatedScreen is a terminal emulator: it renders a program's output and responds to its terminal

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"flag"
 	"io"
 	"os"
 	"os/exec"
@@ -22,8 +21,6 @@ import (
 	"holdfast/internal/test/harness"
 	"holdfast/wire"
 )
-
-var rewriteGolden = flag.Bool("rewrite", false, "write the golden files anew")
 
 // maxLifetime limits a process or a connection that lasts through several waits.
 const maxLifetime = 3 * harness.Timeout

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"holdfast/cmd/holdfast/internal/cli"
 )
 
 func TestFirstGuessesGetAHint(t *testing.T) {
@@ -37,7 +39,7 @@ func TestFirstGuessesGetAHint(t *testing.T) {
 }
 
 func TestHintsNameExistingFlags(t *testing.T) {
-	commands := allCommands(newRootCmd(newApp(nil, nil, nil)))
+	commands := allCommands(newRootCmd(cli.NewApp("test", nil, nil, nil)))
 next:
 	for _, hint := range flagHints {
 		for _, cmd := range commands {
@@ -51,7 +53,7 @@ next:
 
 func TestFormatAndOutputAreInterchangeable(t *testing.T) {
 	t.Parallel()
-	for _, cmd := range allCommands(newRootCmd(newApp(nil, nil, nil))) {
+	for _, cmd := range allCommands(newRootCmd(cli.NewApp("test", nil, nil, nil))) {
 		format, output := cmd.Flag("format"), cmd.Flag("output")
 		if (format == nil) != (output == nil) || output != nil && output.Shorthand != "o" {
 			t.Errorf("%s has only some of --format, --output and -o", cmd.CommandPath())

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/cmd/holdfast/internal/cli"
 	"holdfast/internal/certs/certstest"
-	"holdfast/internal/httpapi"
 	"holdfast/internal/test/harness"
 )
 
@@ -92,18 +92,6 @@ func TestEmptyAddressFlagBesideTheOtherIsIgnored(t *testing.T) {
 	}
 }
 
-func TestFallbackToLocalhostWarnsEvenIfQuiet(t *testing.T) {
-	for _, env := range []string{"HOLDFAST_ADDRS=", "HOLDFAST_HTTP_ADDRS= ", "HOLDFAST_SERVERS=n1", "HOLDFAST_ENDPOINTS=n1", "HOLDFAST_URL=http://me:s3cret@n1"} {
-		var stderr strings.Builder
-		a := newApp([]string{env}, nil, &stderr)
-		a.quiet = true
-		a.addressLists(&httpFlags{})
-		if name, _, _ := strings.Cut(env, "="); !strings.Contains(stderr.String(), name+" is ") || strings.Contains(stderr.String(), "s3cret") {
-			t.Errorf("%s: %q", env, &stderr)
-		}
-	}
-}
-
 func TestHintForAnotherIdentitysLock(t *testing.T) {
 	t.Parallel()
 	tokens := tempFileWith(t, "")
@@ -134,10 +122,10 @@ func TestLockCommandsSayWhyNoNodeServes(t *testing.T) {
 		return strings.Contains(nodes[0].runCLI("extend", "job", "8", "--auth-token-file", token).stderr, "there is no quorum")
 	})
 	list := nodes[0].nativeAddr + "," + nodes[1].nativeAddr + "," + nodes[2].nativeAddr
-	if o := nodes[0].runCLI("ping", "-c1", "--addr", list, "--auth-token-file", token); !strings.Contains(o.stderr, "there is no quorum") || strings.Contains(o.stderr, adviceNoServer) {
+	if o := nodes[0].runCLI("ping", "-c1", "--addr", list, "--auth-token-file", token); !strings.Contains(o.stderr, "there is no quorum") || strings.Contains(o.stderr, cli.AdviceNoServer) {
 		t.Errorf("ping: %+v", o)
 	}
-	if o := nodes[0].runCLI("ping", "--addr", nodes[1].nativeAddr+","+nodes[2].nativeAddr); strings.Count(o.stderr, adviceNoServer) != 1 {
+	if o := nodes[0].runCLI("ping", "--addr", nodes[1].nativeAddr+","+nodes[2].nativeAddr); strings.Count(o.stderr, cli.AdviceNoServer) != 1 {
 		t.Errorf("ping of dead nodes: %+v", o)
 	}
 	for _, command := range []string{"acquire job --try", "acquire job --wait 6s", "release job 8", "canary", "show job --follow"} {
@@ -159,19 +147,5 @@ func TestHintForTheURLOfAStandby(t *testing.T) {
 	})
 	if o := runCLI(t.Context(), nil, "acquire", "job", "--try", "--addr", "http://"+nodes[1].httpAddr); !strings.Contains(o.stderr, adviceForward) {
 		t.Errorf("%+v", o)
-	}
-}
-
-func TestNextGrantWhenAllHoldersHaveFinished(t *testing.T) {
-	for _, l := range []httpapi.Lock{{Slots: 2}, {Slots: 2, WaitersTotal: 1, Waiters: make([]httpapi.Waiter, 1)}, {Slots: 1, WaitersTotal: 1}} {
-		holder := httpapi.Holder{Finished: true, Shared: l.Slots == 1, Lease: 60}
-		l.Holders, l.HoldersTotal = []httpapi.Holder{holder, holder}, 2
-		if got := describeNextGrant(&l); !strings.Contains(got, "have finished") || strings.Contains(got, "extended") {
-			t.Error(got)
-		}
-		l.Holders[1].Finished = false
-		if got := describeNextGrant(&l); strings.Contains(got, "have finished") {
-			t.Error(got)
-		}
 	}
 }

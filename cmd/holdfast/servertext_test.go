@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/cmd/holdfast/internal/cli"
 	"holdfast/internal/httpapi"
 )
 
@@ -15,7 +16,7 @@ func TestNodeRefusesAnUnknownFieldInTheKnownWords(t *testing.T) {
 	api := httpapi.New(httpapi.Config{Bases: []*url.URL{{Scheme: "http", Host: s.httpAddr}}, AuthToken: func() string { return "" }})
 	defer api.Close()
 	err := api.Get(t.Context(), "/v1/history", url.Values{"of_a_later_release": {"1"}}, nil)
-	if problem, ok := errors.AsType[*httpapi.Problem](err); !ok || !strings.Contains(problem.Detail, textUnknownField) {
-		t.Errorf("got %v, want %q", err, textUnknownField)
+	if problem, ok := errors.AsType[*httpapi.Problem](err); !ok || !strings.Contains(problem.Detail, cli.TextUnknownField) {
+		t.Errorf("got %v, want %q", err, cli.TextUnknownField)
 	}
 }

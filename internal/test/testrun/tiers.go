@@ -128,7 +128,7 @@ func fullTier(ordinary []string) []phase {
 				java,
 				{name: "bench", module: "bench", packages: "./..."},
 				{name: "redis-locks", module: redisLocks, packages: "./..."},
-				{name: "run-macos", flags: "-tags maclogic -parallel 4", packages: cli},
+				{name: "run-macos", flags: "-tags maclogic -parallel 4", packages: cli + " " + cli + "/internal/runcmd"},
 				{name: "wine", packages: windows},
 			},
 		},
