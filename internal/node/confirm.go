@@ -39,8 +39,8 @@ func (n *Node) Confirm(ctx context.Context, epoch locks.Token) error {
 
 // BeginConfirm is the non-blocking form of Confirm. done runs under the node's mutex.
 func (n *Node) BeginConfirm(epoch locks.Token, done func(committed bool)) {
-	n.lockForRequest()
-	defer n.unlock(nil, nil)
+	n.beginRequestSection()
+	defer n.finishSection()
 	if n.linearizable && (!n.isActiveLocked() || n.stopped || epoch != n.epoch) {
 		done(false)
 		return

@@ -192,10 +192,10 @@ func newFrozenNode(t *testing.T) (n *Node, unfreeze func()) {
 	engine := &freezableEngine{Engine: n.engine, frozen: true}
 	n.engine = engine
 	return n, func() {
-		now := n.lock()
+		now := n.beginSection()
 		engine.frozen = false
 		n.executeLocked(now, replica.Unfreeze{})
-		n.unlock(nil, nil)
+		n.finishSection()
 	}
 }
 
@@ -234,17 +234,17 @@ func TestResponseOvertakesAFanOut(t *testing.T) {
 		var others crowdSink
 		inCrowd := n.Open(locks.Origin{}, &others)
 		acquireKey(inCrowd, "k", locks.Shared, time.Hour)
-		n.lock()
+		n.beginSection()
 		n.waitForJournal = true
-		n.unlock(nil, nil)
+		n.finishSection()
 		time.Sleep(2 * time.Second)
 		const count = 3 * maxInlineFlushes
 		acquireKey(inCrowd, "other", locks.Shared, time.Hour)
 		for range count - 1 {
 			acquireKey(n.Open(locks.Origin{}, &others), "other", locks.Shared, time.Hour)
 		}
-		n.executeLocked(n.lock(), replica.ReleaseGate{Position: n.engine.Barrier(), Durable: true})
-		n.unlock(nil, nil)
+		n.executeLocked(n.beginSection(), replica.ReleaseGate{Position: n.engine.Barrier(), Durable: true})
+		n.finishSection()
 		if synctest.Wait(); others.flushes.Load() != count {
 			t.Errorf("%d of %d responses were flushed", others.flushes.Load(), count)
 		}
@@ -311,8 +311,8 @@ func TestStepDownDoesNotAllocateForEachWaiter(t *testing.T) {
 		for i := range count + 1 {
 			s.Do([]locks.Command{{Op: locks.OpAcquire, Ref: uint64(i), Key: []byte("k"), Ticket: locks.Ticket{1, byte(i), byte(i >> 8)}}})
 		}
-		n.lock()
-		defer n.unlock(nil, nil)
+		n.beginSection()
+		defer n.finishSection()
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		n.stepDownLocked()

@@ -91,24 +91,24 @@ func (q *flushQueue) resume(limit int) (more bool) {
 // time, and other requests get between them.
 func (n *Node) flushBacklog(ctx context.Context, q *flushQueue) {
 	wake := make(chan struct{}, 1)
-	n.lock()
+	n.beginSection()
 	q.wake = wake
-	scratch := n.unlock(nil, nil)
+	scratch := n.finishSectionExcept(nil, nil)
 	for {
 		select {
 		case <-wake:
 		case <-ctx.Done():
-			n.lock()
+			n.beginSection()
 			q.wake = nil
 			q.resume(len(q.backlog))
-			n.unlock(nil, nil)
+			n.finishSection()
 			return
 		}
-		n.lockForRequest()
+		n.beginRequestSection()
 		if q.resume(backlogChunk) {
 			trySignal(wake)
 		}
-		scratch = n.unlock(nil, scratch)
+		scratch = n.finishSectionExcept(nil, scratch)
 		runtime.Gosched()
 	}
 }

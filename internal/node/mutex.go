@@ -6,16 +6,16 @@ import (
 	"holdfast/internal/locks"
 )
 
-// This file has the work that is done whenever the node's mutex is acquired or released.
+// A section is one hold of the node's mutex. This file has the work that begins and finishes one.
 
 // maxMutexWaiters limits the clients that wait at the mutex itself, and is enough to keep it busy.
 // The others wait for one of these places, in order of arrival. Peer links, the timer and the disk
 // need no place, so they wait for a few batches however many clients there are.
 const maxMutexWaiters = 8
 
-// lock acquires the mutex and returns the time to use for the critical section. Work that any number
-// of clients can ask for at once uses lockForRequest or lockForClient instead.
-func (n *Node) lock() locks.Time {
+// beginSection acquires the mutex and returns the time to use for the section. Work that any number
+// of clients can ask for at once uses beginRequestSection or takeMutexForClient instead.
+func (n *Node) beginSection() locks.Time {
 	n.mu.Lock()
 	return n.beginSectionLocked()
 }
@@ -26,10 +26,10 @@ func (n *Node) beginSectionLocked() locks.Time {
 	return now
 }
 
-// lockForRequest is lock for a client request; it yields to requests that are already waiting.
-// arrived is the time before any wait for the mutex.
-func (n *Node) lockForRequest() (arrived, now locks.Time) {
-	if n.tryLock() { // the common case, which needs only one clock read
+// beginRequestSection is beginSection for a client request; it yields to requests that are already
+// waiting. arrived is the time before any wait for the mutex.
+func (n *Node) beginRequestSection() (arrived, now locks.Time) {
+	if n.tryMutex() { // the common case, which needs only one clock read
 		now = n.beginSectionLocked()
 		return now, now
 	}
@@ -38,14 +38,15 @@ func (n *Node) lockForRequest() (arrived, now locks.Time) {
 	return arrived, n.beginSectionLocked()
 }
 
-// lockForClient is lockForRequest for a section without replies or events. It ends with n.mu.Unlock.
-func (n *Node) lockForClient() {
-	if !n.tryLock() {
+// takeMutexForClient is beginRequestSection for a section without replies or events. It ends with
+// n.mu.Unlock.
+func (n *Node) takeMutexForClient() {
+	if !n.tryMutex() {
 		n.queueForMutex()
 	}
 }
 
-func (n *Node) tryLock() bool { return n.mutexWaiters.Load() == 0 && n.mu.TryLock() }
+func (n *Node) tryMutex() bool { return n.mutexWaiters.Load() == 0 && n.mu.TryLock() }
 
 // queueForMutex acquires the mutex after the clients that are already waiting.
 func (n *Node) queueForMutex() {
@@ -57,10 +58,13 @@ func (n *Node) queueForMutex() {
 	<-n.waiterSlots
 }
 
-// unlock finishes pending work and releases the mutex. It then writes the queued log records and
-// flushes the sessions that received replies, except skip: see flush.go. scratch is a reusable slice
-// for those sessions, and is returned cleared.
-func (n *Node) unlock(skip *Session, scratch []*flushTarget) []*flushTarget {
+// finishSection steps the engine while it has work, and releases the mutex. It then writes the queued
+// log records and flushes the sessions that received replies: see flush.go.
+func (n *Node) finishSection() { n.finishSectionExcept(nil, nil) }
+
+// finishSectionExcept is finishSection, but does not flush skip, which may be nil. scratch is a reusable
+// slice for the sessions to flush, and is returned cleared.
+func (n *Node) finishSectionExcept(skip *Session, scratch []*flushTarget) []*flushTarget {
 	for n.withdrawUndeliveredLocked(); n.engine.Pending(); n.withdrawUndeliveredLocked() {
 		n.stepLocked(n.clock.now(), tickInput)
 		n.publishStatusLocked()

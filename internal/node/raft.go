@@ -51,8 +51,8 @@ func (n *Node) RemoveMember(ctx context.Context, name string) error {
 
 // BeginRemoveMember is the non-blocking form of RemoveMember.
 func (n *Node) BeginRemoveMember(name string) error {
-	now := n.lock()
-	defer n.unlock(nil, nil)
+	now := n.beginSection()
+	defer n.finishSection()
 	if !n.isActiveLocked() {
 		return ErrNotActive
 	}

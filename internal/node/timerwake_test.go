@@ -27,10 +27,10 @@ func TestStoppedNodeDoesNotWakeItsTimer(t *testing.T) {
 func TestOvertakenUnfreezeDoesNotWakeTheTimer(t *testing.T) {
 	n, _ := newFrozenNode(t)
 	n.parkedBatches = make([]commandBatch, 1)
-	now := n.lock()
+	now := n.beginSection()
 	n.executeLocked(now, replica.Freeze{})
 	n.executeLocked(now, replica.Unfreeze{})
-	n.unlock(nil, nil)
+	n.finishSection()
 	if sleep := n.RunDue(); sleep == 0 || !n.Frozen() {
 		t.Errorf("the timer sleeps for %v; frozen: %v", sleep, n.Frozen())
 	}
