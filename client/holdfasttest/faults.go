@@ -62,7 +62,7 @@ func (s *Server) HandOver() {
 		s.fail("HandOver: needs one active node and one that follows it; %d are active of %d", len(all), len(s.runningNodes()))
 	}
 	// Retry a failed switchover: on a busy machine the target may be too slow.
-	if !s.await(func() bool { return all[0].node.Handoff("") == node.HandoffNotActive && s.isStable() }) {
+	if !s.await(func() bool { return all[0].node.Switchover("") == node.SwitchoverNotActive && s.isStable() }) {
 		s.fail("HandOver: no other node took over")
 	}
 }

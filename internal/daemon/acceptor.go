@@ -35,7 +35,7 @@ type acceptor struct {
 	deadlineListener
 	spare    *spareDescriptor
 	portName string
-	node     interface{ HandoffUnreachable() node.HandoffResult }
+	node     interface{ SwitchoverUnreachable() node.SwitchoverResult }
 	log      *slog.Logger
 
 	// Owned by the accepting goroutine. All are zero unless descriptors are short.
@@ -102,12 +102,12 @@ func (a *acceptor) recordFailure(err error) {
 	}
 	a.lastSwitchoverAt = a.lastFailureAt
 	outcome := "no other node is in sync: serving established connections only"
-	switch a.node.HandoffUnreachable() {
-	case node.HandoffBegun:
+	switch a.node.SwitchoverUnreachable() {
+	case node.SwitchoverBegun:
 		outcome = "the service goes to another node; there is no failback until this node restarts or an operator switches back"
-	case node.HandoffNotActive:
+	case node.SwitchoverNotActive:
 		outcome = "another node is active"
-	case node.HandoffInProgress:
+	case node.SwitchoverInProgress:
 		outcome = "a switchover is already in progress"
 	}
 	a.log.Error("no connection can be accepted: "+adviceDescriptors,

@@ -32,9 +32,9 @@ func (l *failingListener) SetDeadline(time.Time) error { return nil }
 
 type switchoverCounter struct{ requests int }
 
-func (c *switchoverCounter) HandoffUnreachable() node.HandoffResult {
+func (c *switchoverCounter) SwitchoverUnreachable() node.SwitchoverResult {
 	c.requests++
-	return node.HandoffNotSynced
+	return node.SwitchoverNotSynced
 }
 
 // temporaryReporter has the deprecated Temporary method, which net/http still checks on accept

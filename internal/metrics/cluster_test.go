@@ -141,10 +141,10 @@ func TestClusterChangesMetrics(t *testing.T) {
 		"a standby has all": {func(p *nodePair) { p.nodes[0].acquire("k"); p.run(50 * time.Millisecond) }, 1, map[string]float64{"held": 1, "seq": 1}},
 		"a peer is gone": {func(p *nodePair) { p.setStalled(true); p.run(1500 * time.Millisecond) }, 0,
 			map[string]float64{`peer_up{peer="n2"}`: -1}},
-		"a hand-off": {func(p *nodePair) { p.nodes[0].Handoff(""); p.run(time.Second) }, 0,
+		"a hand-off": {func(p *nodePair) { p.nodes[0].Switchover(""); p.run(time.Second) }, 0,
 			map[string]float64{`handoffs_total{result="done"}`: 1, `handoffs_total{result="failed"}`: 0, `role{role="standby"}`: 1}},
 		"a hand-off that fails": {func(p *nodePair) {
-			p.nodes[0].Handoff("")
+			p.nodes[0].Switchover("")
 			p.setStalled(true)
 			p.run(900 * time.Millisecond)
 			p.setStalled(false)

@@ -104,7 +104,7 @@ func TestFollowersAreRedirected(t *testing.T) {
 		nodes, _ := startPair(t, nil)
 		free := <-followAfter(t, nodes[0], 0)
 		follower, started := followAfter(t, nodes[0], free.Cursor), time.Now()
-		nodes[0].Handoff("")
+		nodes[0].Switchover("")
 		if got := <-follower; !errors.Is(got.err, node.ErrNotActive) || time.Since(started) > time.Second {
 			t.Fatalf("after %v: %+v", time.Since(started), got)
 		}

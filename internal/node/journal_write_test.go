@@ -36,7 +36,7 @@ func TestJournalKeepsTheLineage(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		nodes, journals := startJournaledPair(t, nil, false)
 		for _, n := range nodes { // each switchover adds an epoch
-			n.Handoff("")
+			n.Switchover("")
 			time.Sleep(time.Second)
 			synctest.Wait()
 		}

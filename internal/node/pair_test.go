@@ -319,7 +319,7 @@ func TestSwitchoverRedirectsWaiters(t *testing.T) {
 		sy.Do([]locks.Command{hourAcquireWithTicket("k", 2, 'y')})
 		x.takeLines()
 		wantReplies(t, &y, "2 queued k")
-		if got := nodes[0].Handoff(""); got != node.HandoffBegun {
+		if got := nodes[0].Switchover(""); got != node.SwitchoverBegun {
 			t.Fatalf("hand-off: %d", got)
 		}
 		time.Sleep(100 * time.Millisecond)
@@ -365,7 +365,7 @@ func TestRateLimitExemptsRepeats(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		wantReplies(t, &x, "1 granted k", "2 queued k", "3 queued k")
-		nodes[0].Handoff("")
+		nodes[0].Switchover("")
 		time.Sleep(100 * time.Millisecond)
 
 		unknown := hourAcquireWithTicket("k", 5, 'e')
@@ -401,7 +401,7 @@ func TestResumingAfterStepDownRedirectsAllSessions(t *testing.T) {
 		time.Sleep(100 * time.Millisecond)
 
 		links[1].setPaused(true)
-		nodes[0].Handoff("")
+		nodes[0].Switchover("")
 		synctest.Wait()
 		links[0].setPaused(true) // Prepare got through, but Activate does not
 		links[1].setPaused(false)
@@ -431,7 +431,7 @@ func TestRequestsWaitThroughAFreeze(t *testing.T) {
 		sx.Do([]locks.Command{acquireCommand("k", 1, time.Hour)})
 		x.takeLines()
 		links[0].setPaused(true) // Prepare does not get through
-		if got := nodes[0].Handoff(""); got != node.HandoffBegun {
+		if got := nodes[0].Switchover(""); got != node.SwitchoverBegun {
 			t.Fatalf("hand-off: %d", got)
 		}
 		begin := time.Now()
@@ -475,7 +475,7 @@ func TestGrantToClosingSessionPassesToNextWaiter(t *testing.T) {
 		x.takeLines()
 		z.takeLines()
 		links[0].setPaused(true)
-		nodes[0].Handoff("")
+		nodes[0].Switchover("")
 		var wg sync.WaitGroup
 		wg.Go(func() { sx.Do([]locks.Command{{Op: locks.OpRelease, Ref: 4, Key: []byte("k"), Token: token}}) })
 		synctest.Wait()
@@ -655,7 +655,7 @@ func TestSinkLearnsThatItsSessionWaitsForAFreeze(t *testing.T) {
 		s.Do([]locks.Command{acquireCommand("a", 1, time.Hour)})
 		links[0].setPaused(true)
 		defer links[0].setPaused(false)
-		nodes[0].Handoff("")
+		nodes[0].Switchover("")
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		wg.Go(func() { s.Do([]locks.Command{acquireCommand("b", 2, time.Hour)}) })

@@ -69,26 +69,26 @@ func (s *Server) handleHandoff(r *http.Request, in handoffInput) *reply.Response
 		return s.rejectForbidden(r, c, c.Refusal(auth.Operate, ""), "")
 	}
 	result := s.startSwitchover(in.to)
-	s.audit(r, feed.Notice{Action: "handoff", Node: in.to, Result: cmp.Or(handoffResults[result], reply.Internal)})
+	s.audit(r, feed.Notice{Action: "handoff", Node: in.to, Result: cmp.Or(switchoverResults[result], reply.Internal)})
 	switch result {
-	case node.HandoffBegun:
+	case node.SwitchoverBegun:
 		return &reply.Response{Status: http.StatusAccepted, Body: &reply.Result{Status: "begun"}, Plain: "begun"}
-	case node.HandoffNotActive:
+	case node.SwitchoverNotActive:
 		return s.errorResponse(r, "", &locks.Reply{Code: locks.Moved})
-	case node.HandoffNotSynced:
+	case node.SwitchoverNotSynced:
 		return reply.Fail(reply.NotSynced, notInSyncMessage(in.to))
-	case node.HandoffInProgress:
+	case node.SwitchoverInProgress:
 		return reply.Fail(reply.InProgress, "a switchover or another brief pause is in progress: check /v1/cluster and retry")
-	case node.HandoffNoSuchNode:
+	case node.SwitchoverNoSuchNode:
 		return reply.Invalid("to", fmt.Sprintf("%q is not another node of this cluster: /v1/cluster lists them", in.to))
 	}
 	return reply.Fail(reply.Internal, fmt.Sprintf("unexpected switchover result %d", result))
 }
 
-// handoffResults maps each switchover result to its name in the audit record.
-var handoffResults = map[node.HandoffResult]string{
-	node.HandoffBegun: "begun", node.HandoffNotActive: "moved", node.HandoffNotSynced: reply.NotSynced,
-	node.HandoffInProgress: reply.InProgress, node.HandoffNoSuchNode: reply.BadRequest,
+// switchoverResults maps each switchover result to its name in the audit record.
+var switchoverResults = map[node.SwitchoverResult]string{
+	node.SwitchoverBegun: "begun", node.SwitchoverNotActive: "moved", node.SwitchoverNotSynced: reply.NotSynced,
+	node.SwitchoverInProgress: reply.InProgress, node.SwitchoverNoSuchNode: reply.BadRequest,
 }
 
 func notInSyncMessage(to string) string {

@@ -215,7 +215,7 @@ func (r *scriptRunner) runStep(lines []string) string {
 		if err != nil {
 			r.t.Fatal(err)
 		}
-		r.server.startSwitchover = func(string) node.HandoffResult { return node.HandoffResult(result) }
+		r.server.startSwitchover = func(string) node.SwitchoverResult { return node.SwitchoverResult(result) }
 	case "log":
 		synctest.Wait()
 		defer r.log.Reset()

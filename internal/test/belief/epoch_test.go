@@ -36,7 +36,7 @@ func TestEpochIsSentOnRequestAndConfirmed(t *testing.T) {
 		if got := w.exchange(wire.OptionEpochs, r); got.Status != wire.StatusGranted || got.Epoch != 0 {
 			t.Fatalf("the first grant: %v", got)
 		}
-		w.activeProcess().node.Handoff("")
+		w.activeProcess().node.Switchover("")
 		time.Sleep(sec)
 		r.Flags, r.Attempt = r.Flags|wire.FlagRetry, wire.AttemptFindOnly
 		if got := w.exchange(0, r); got.Status != wire.StatusGranted || got.Epoch != 0 || got.HasSlot {
@@ -72,7 +72,7 @@ func TestWaitAcrossASwitchoverEndsOnTime(t *testing.T) {
 				defer c.Close()
 				must(c.TryAcquireToken(w.ctx, "k", client.WithLease(probeLease)))
 
-				time.AfterFunc(wait-left, func() { first.node.Handoff("") })
+				time.AfterFunc(wait-left, func() { first.node.Switchover("") })
 				began := w.now()
 				_, err := c.Acquire(w.ctx, "k", client.WithWait(wait))
 				took := w.now() - began

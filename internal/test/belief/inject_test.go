@@ -182,7 +182,7 @@ func (w *world) inject(f fault, d *lockedRand) {
 			}
 		})
 	case "switchover":
-		p.node.Handoff("")
+		p.node.Switchover("")
 	case "switchover-and-back":
 		w.switchOverAndBack(f)
 	case "interrupted-switchover":
@@ -205,7 +205,7 @@ func (w *world) buildBacklog(f fault) {
 func (w *world) interruptSwitchover(f fault, d *lockedRand) {
 	running := w.running()
 	successor := pick(d, running...)
-	f.at.node.Handoff(nodeNames[successor.rank])
+	f.at.node.Switchover(nodeNames[successor.rank])
 	time.Sleep(d.durationUpTo(pick(d, 8*ms, 30*ms)))
 	f.kind, f.at = pick(d, "crash", "crash", "freeze"), pick(d, successor, successor, pick(d, running...))
 	f.span, f.interrupts = w.clampToFaultPhase(f.span), true
@@ -241,7 +241,7 @@ func (w *world) switchOverAndBack(f fault) {
 func (w *world) switchOver(to string) {
 	if active := w.activeProcess(); active != nil {
 		w.recordFault(fault{kind: "switchover", at: active})
-		active.node.Handoff(to)
+		active.node.Switchover(to)
 	}
 }
 

@@ -77,7 +77,7 @@ func (s *simulation) injectFault(kind string) {
 		p.release.old, p.release.upgradeOdds, p.journalFile = true, 0, journalFile{}
 		s.afterRandomDelay(2*time.Second, fmt.Sprintf("start n%d", p.rank), p.startIfDown)
 	case "handoff":
-		p.node.Handoff("")
+		p.node.Switchover("")
 		p.finishStep()
 	case "handoff-crash", "handoff-snap", "handoff-pause":
 		s.interruptSwitchover(p, strings.TrimPrefix(kind, "handoff-"))
@@ -216,7 +216,7 @@ func (s *simulation) shutDownAndRestart(p *process) {
 // interruptSwitchover starts a switchover, and injects a fault on one of its two nodes while it is
 // in progress.
 func (s *simulation) interruptSwitchover(p *process, what string) {
-	p.node.Handoff("")
+	p.node.Switchover("")
 	p.finishStep()
 	r := s.rand
 	s.world.after(time.Duration(r.IntN(60_000))*time.Microsecond, func() {

@@ -91,7 +91,7 @@ var raftExpiryScenarios = map[string]func(*raftCluster){
 		c.awaitNewLeader(first, 5*time.Second)
 		second := c.awaitHealthy()
 		takeovers := first.node.PossibleTakeovers()
-		second.runRequest(func() { second.node.Handoff(c.cfg.Names[first.rank]) })
+		second.runRequest(func() { second.node.Switchover(c.cfg.Names[first.rank]) })
 		c.expect(c.awaitNewLeader(second, time.Second) == first, "the switchover failed")
 		c.expect(first.node.PossibleTakeovers() > takeovers, "the activation does not count as a takeover")
 		c.expectReply(first, acquireCommand("short", time.Millisecond, 0), locks.Granted)

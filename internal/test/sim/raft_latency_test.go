@@ -108,7 +108,7 @@ var raftLatencyScenarios = map[string]func(*raftCluster){
 		leader := c.awaitHealthy()
 		c.disks[leader.rank].minSyncLatency = 900 * time.Millisecond
 		c.expectLatency(leader, 200*time.Millisecond, 5*time.Millisecond)
-		leader.runRequest(func() { leader.node.Handoff(c.cfg.Names[2]) })
+		leader.runRequest(func() { leader.node.Switchover(c.cfg.Names[2]) })
 		c.expect(c.awaitNewLeader(leader, 50*time.Millisecond) == c.nodes[2], "the switchover did not make n2 the leader")
 	},
 	"a leader whose every write stalls briefly is replaced": func(c *raftCluster) {

@@ -72,7 +72,7 @@ func (c *raftCluster) lastIndexOfFollower() uint64 {
 func (c *raftCluster) ruleOutSuccessors(leader *process) {
 	for _, follower := range c.nodes[1:3] { // a node that has failed to take over is not asked again for a while
 		c.isolate(follower)
-		leader.runRequest(func() { leader.node.Handoff(c.cfg.Names[follower.rank]) })
+		leader.runRequest(func() { leader.node.Switchover(c.cfg.Names[follower.rank]) })
 		c.run(2 * c.cfg.FailureTimeout)
 		for _, l := range slices.Clone(follower.peerConns) { // with the request to campaign
 			l.reset()
@@ -142,7 +142,7 @@ var raftLingerScenarios = map[string]func(*raftCluster){
 	"a switchover or a shutdown keeps a waiter that has just arrived": func(c *raftCluster) {
 		leader := c.holdHotKey(new(replySink), 0)
 		c.queueSilently(leader, new(replySink))
-		pickRandom(c.rand, leader.beginShutdown, func() { leader.runRequest(func() { leader.node.Handoff(c.cfg.Names[1]) }) })()
+		pickRandom(c.rand, leader.beginShutdown, func() { leader.runRequest(func() { leader.node.Switchover(c.cfg.Names[1]) }) })()
 		c.expectWaiters(c.awaitNewLeader(leader, 50*time.Millisecond), 1)
 	},
 	"a shutdown without a successor commits a waiter that has just arrived": func(c *raftCluster) {

@@ -233,7 +233,7 @@ var raftScenarios = map[string]func(*raftCluster){
 		c.expectReply(first, cmd, locks.Granted)
 		c.run(time.Second)
 		c.healAndRecover()
-		first.runRequest(func() { first.node.Handoff("n1") })
+		first.runRequest(func() { first.node.Switchover("n1") })
 		c.awaitNewLeader(first, 2*time.Second)
 		sent := c.now
 		until := sent + c.expectReply(delayed, cmd, locks.Granted).last.Lease
@@ -246,7 +246,7 @@ var raftScenarios = map[string]func(*raftCluster){
 		leader := c.awaitHealthy()
 		c.expectReply(leader, acquireCommand("k", time.Second, 0), locks.Granted)
 		for end := c.now + 3500*time.Millisecond; c.now < end; {
-			leader.runRequest(func() { leader.node.Handoff("") })
+			leader.runRequest(func() { leader.node.Switchover("") })
 			leader = c.awaitNewLeader(leader, time.Second)
 		}
 		c.expectReply(leader, acquireCommand("k", 0, locks.Try), locks.Granted)
@@ -287,7 +287,7 @@ var raftScenarios = map[string]func(*raftCluster){
 		c.expect(c.awaitNewLeader(second, 7*time.Second) == first, "no failback")
 		c.expect(second.node.Status().Quorum.Replays == replays, "the old leader replayed its log")
 
-		first.runRequest(func() { first.node.Handoff("n2") })
+		first.runRequest(func() { first.node.Switchover("n2") })
 		c.run(90 * time.Second)
 		c.expect(c.leader() == c.nodes[2] && first.node.Active().FailbackSuspended, "failback undid an operator's switchover")
 	},

@@ -142,7 +142,7 @@ func (c *raftCluster) injectFault() {
 		p.beginShutdown()
 		c.restartLater(p, 3*time.Second)
 	case "handoff":
-		p.runRequest(func() { p.node.Handoff(c.cfg.Names[other]) })
+		p.runRequest(func() { p.node.Switchover(c.cfg.Names[other]) })
 	case "stall":
 		c.disks[p.rank].stalledUntil = c.now + c.randomDuration(4*time.Second)
 	case "slowdisk":

@@ -130,7 +130,7 @@ func (s *simulation) awaitConvergence() {
 		}
 		if a := s.activeOrRandom(); a.up && a.machine.Status().FailbackSuspended {
 			first := slices.IndexFunc(s.world.nodes, func(p *process) bool { return p.up }) // a node that was stopping may have exited by now
-			a.node.Handoff(s.world.cfg.Names[first])                                        // act as the operator, and switch back
+			a.node.Switchover(s.world.cfg.Names[first])                                     // act as the operator, and switch back
 		}
 	}
 	for _, p := range s.world.nodes {
