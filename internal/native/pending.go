@@ -40,7 +40,7 @@ type pendingRequests struct {
 	byID        map[uint32]sameIDAcquires // queued acquires by request id; ordered mode uses id 0
 	countByKey  map[uint64]uint32         // number of queued acquires, by the hash of their key
 
-	peakIDs, peakKeys int // see node.Compact
+	peakIDs, peakKeys int // see node.ShrinkMap
 
 	cancels      []pendingCancel // in the order in which the table will answer them
 	shuttingDown bool            // cancelled acquires are answered with "moved"
@@ -129,7 +129,7 @@ func (p *pendingRequests) removeQueued(r requestRef, key []byte) bool {
 	if p.countByKey[h] == 0 {
 		delete(p.countByKey, h)
 	}
-	p.byID, p.countByKey = node.Compact(p.byID, &p.peakIDs), node.Compact(p.countByKey, &p.peakKeys)
+	p.byID, p.countByKey = node.ShrinkMap(p.byID, &p.peakIDs), node.ShrinkMap(p.countByKey, &p.peakKeys)
 	return true
 }
 

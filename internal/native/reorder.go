@@ -18,7 +18,7 @@ type reorderBuffer struct {
 	readyQueues []*keyQueue              // queues whose first reply can be sent once the output has room
 	heldCount   int                      // held replies, not counting refusals at MaxPending
 
-	peakQueues, peakReplies int // see node.Compact
+	peakQueues, peakReplies int // see node.ShrinkMap
 }
 
 // keyQueue holds the acquires of one key, starting at the oldest whose reply was not sent.
@@ -132,7 +132,7 @@ func (rb *reorderBuffer) sendReady(send func(*wire.Reply) bool) {
 		rb.readyQueues = rb.readyQueues[1:]
 		if q.isEmpty() {
 			delete(rb.queues, q.key)
-			rb.queues = node.Compact(rb.queues, &rb.peakQueues)
+			rb.queues = node.ShrinkMap(rb.queues, &rb.peakQueues)
 		}
 	}
 	if len(rb.queues) == 0 {
@@ -157,7 +157,7 @@ func (rb *reorderBuffer) sendFromQueue(q *keyQueue, send func(*wire.Reply) bool)
 			rb.heldCount--
 		}
 		delete(rb.replies, r)
-		rb.replies = node.Compact(rb.replies, &rb.peakReplies)
+		rb.replies = node.ShrinkMap(rb.replies, &rb.peakReplies)
 		q.pop()
 	}
 	return true

@@ -77,7 +77,7 @@ func TestFullGateDelaysRequests(t *testing.T) {
 	})
 }
 
-func TestCompactFreesMemory(t *testing.T) {
+func TestShrinkMapFreesMemory(t *testing.T) {
 	heap := func() int64 {
 		var m runtime.MemStats
 		runtime.GC()
@@ -91,7 +91,7 @@ func TestCompactFreesMemory(t *testing.T) {
 	full := heap()
 	for i := 1; i < 200_000; i++ {
 		delete(m, i-1)
-		m = node.Compact(m, &peak)
+		m = node.ShrinkMap(m, &peak)
 	}
 	if freed := full - heap(); freed < 3<<20 || len(m) != 1 || m[199_999] != 199_999 {
 		t.Errorf("%d bytes freed, %d entries left", freed, len(m))

@@ -44,7 +44,7 @@ func (n *Node) watchClocksLocked(now locks.Time) {
 		n.logLocked(slog.LevelWarn, "the system clock jumped: fencing tokens keep this node's own time until a peer's clock confirms the change; restart the node to apply the change regardless",
 			"event", "clock-step", "step", step.Round(time.Millisecond).String())
 	}
-	if hidden := max(step, slept); hidden >= clockNoise && n.machine != nil { // Raft confirms every reply anyway
+	if hidden := max(step, slept); hidden >= clockNoise && n.priorityMachine != nil { // Raft confirms every reply anyway
 		n.stepLocked(now, replica.Suspended{For: hidden})
 	}
 }

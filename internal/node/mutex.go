@@ -71,7 +71,7 @@ func (n *Node) finishSectionExcept(skip *Session, scratch []*flushTarget) []*flu
 	}
 	n.journalLineageLocked()
 	if n.pendingEvents.Len() != 0 {
-		panic(fmt.Sprintf("node: %d events that the machine was not given", n.pendingEvents.Len()))
+		panic(fmt.Sprintf("node: %d events that the engine was not given", n.pendingEvents.Len()))
 	}
 	n.wakeTimerLocked()
 	scratch = n.responses.endSection(scratch[:0], skip)

@@ -86,7 +86,9 @@ func (n *Node) beginMergeLocked(now locks.Time, a replica.MergeOffer) {
 }
 
 // canContinueMergeLocked reports whether a merge is in progress and may proceed.
-func (n *Node) canContinueMergeLocked() bool { return n.merge.merger != nil && n.machine.MayMerge() }
+func (n *Node) canContinueMergeLocked() bool {
+	return n.merge.merger != nil && n.priorityMachine.MayMerge()
+}
 
 func (n *Node) mergeChunkLocked(now locks.Time) {
 	fx := n.getEffects()

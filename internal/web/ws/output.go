@@ -90,7 +90,7 @@ func (c *socket) Push(r *locks.Reply) {
 			return
 		}
 		delete(c.pendingAcquires, r.Ref)
-		c.pendingAcquires = node.Compact(c.pendingAcquires, &c.pendingPeak)
+		c.pendingAcquires = node.ShrinkMap(c.pendingAcquires, &c.pendingPeak)
 		if claim != nil && claim.cancelID != 0 {
 			c.enqueueLocked(outMessage{text: reply.JSON(cancelResponse(claim.cancelID, r))})
 		}

@@ -67,7 +67,7 @@ type socket struct {
 	mu              sync.Mutex // guards the fields below
 	abortTimer      *time.Timer
 	pendingAcquires map[uint64]pendingAcquire // acquires without a result, by id
-	pendingPeak     int                       // largest size of pendingAcquires, for node.Compact
+	pendingPeak     int                       // largest size of pendingAcquires, for node.ShrinkMap
 	pendingCancels  []uint64                  // ids of unanswered cancel requests, in the order of the table's replies
 	out             outputQueue
 }
