@@ -15,23 +15,23 @@ const maxFallbacks = 64
 // session to.
 func (t *Table) addFallback(id uint32, to Session) {
 	c := t.claims.at(id)
-	if c.state != holding || c.flags&Bound == 0 || !t.isConnected(c.session) || len(t.fallbacks[id]) == maxFallbacks {
+	if c.state != holding || c.flags&Bound == 0 || !t.isConnected(c.session) || len(t.fallbackSessions[id]) == maxFallbacks {
 		return
 	}
-	open := slices.DeleteFunc(t.fallbacks[id], func(s Session) bool { return s == to || !t.isConnected(s) })
-	t.fallbacks[id] = append(open, c.session)
+	open := slices.DeleteFunc(t.fallbackSessions[id], func(s Session) bool { return s == to || !t.isConnected(s) })
+	t.fallbackSessions[id] = append(open, c.session)
 }
 
 // moveToFallback moves a Bound grant to its latest fallback session that is still connected, and
 // reports whether there was one.
 func (t *Table) moveToFallback(id uint32, fx *Effects) bool {
-	sessions := t.fallbacks[id]
+	sessions := t.fallbackSessions[id]
 	if len(sessions) == maxFallbacks {
 		return false
 	}
 	for i, s := range slices.Backward(sessions) {
 		if t.isConnected(s) {
-			t.fallbacks[id] = sessions[:i]
+			t.fallbackSessions[id] = sessions[:i]
 			t.moveToSession(id, s)
 			t.notifyContended(id, fx)
 			return true
@@ -49,7 +49,7 @@ func (t *Table) moveToFallback(id uint32, fx *Effects) bool {
 // epochToConfirm returns the epoch that a grant's holder has yet to confirm, or 0.
 func (t *Table) epochToConfirm(id uint32) Token {
 	c := t.claims.at(id)
-	if !t.cfg.KeepInheritedBound || c.flags&Bound == 0 || Token(c.refOrToken) > t.epoch.token || t.confirmed[id] {
+	if !t.cfg.KeepInheritedBound || c.flags&Bound == 0 || Token(c.refOrToken) > t.epoch.token || t.epochConfirmed[id] {
 		return 0
 	}
 	return t.epoch.token
@@ -58,7 +58,7 @@ func (t *Table) epochToConfirm(id uint32) Token {
 // confirmEpoch binds an inherited grant to this node's sessions, if epoch is the current one.
 func (t *Table) confirmEpoch(id uint32, epoch Token) {
 	if epoch != 0 && epoch == t.epochToConfirm(id) {
-		t.confirmed[id] = true
+		t.epochConfirmed[id] = true
 	}
 }
 
@@ -66,13 +66,13 @@ func (t *Table) confirmEpoch(id uint32, epoch Token) {
 // detached.
 func (t *Table) boundGraceEnd(now Time, id uint32) Time {
 	start := t.findSession(t.claims.at(id).session).detachedAt
-	switch n := len(t.fallbacks[id]); {
+	switch n := len(t.fallbackSessions[id]); {
 	case n == maxFallbacks:
 		return Never
 	case n > 0: // a detach takes several calls, and a fallback session may have ended since the first
 		start = now
 	}
-	delete(t.fallbacks, id)
+	delete(t.fallbackSessions, id)
 	if t.epochToConfirm(id) != 0 {
 		return Never
 	}

@@ -16,7 +16,7 @@ func TestBoundGrantWithTooManyConnectionsLastsForItsLease(t *testing.T) {
 		table.Do(1, &Command{Op: OpAttach, Session: s, Origin: &Origin{}}, &fx)
 		table.Do(1, &Command{Op: OpAcquire, Session: s, Key: key, Flags: Bound, Ticket: Ticket{1}, Lease: time.Minute}, &fx)
 	}
-	for _, sessions := range table.fallbacks {
+	for _, sessions := range table.fallbackSessions {
 		if len(sessions) > maxFallbacks {
 			t.Fatalf("%d fallbacks, want at most %d", len(sessions), maxFallbacks)
 		}
@@ -31,7 +31,7 @@ func TestBoundGrantWithTooManyConnectionsLastsForItsLease(t *testing.T) {
 		t.Fatal("the grant ended while one of its connections was open")
 	}
 	table.Advance(Time(time.Minute)+1, 0, &fx)
-	if table.Stats().Held != 0 || len(table.fallbacks) != 0 {
-		t.Fatalf("after the lease: %d grants and %d lists of fallbacks", table.Stats().Held, len(table.fallbacks))
+	if table.Stats().Held != 0 || len(table.fallbackSessions) != 0 {
+		t.Fatalf("after the lease: %d grants and %d lists of fallbacks", table.Stats().Held, len(table.fallbackSessions))
 	}
 }

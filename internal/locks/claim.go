@@ -36,7 +36,7 @@ type claim struct {
 
 	entry                    uint32 // ID of the key's entry
 	next, prev               uint32 // waiter: queue links (the head's prev is the tail); holder: sibling links in the holder heap (the first sibling's prev is the parent)
-	child                    uint32 // waiter: arrival number in the queue; holder: first child in the holder heap
+	arrivalOrChild           uint32 // waiter: arrival number in the queue; holder: first child in the holder heap
 	sessionNext, sessionPrev uint32 // links in the session's list of claims
 	heapPos                  uint32 // 1 + index in the deadline heap; 0 = not in the heap
 	chainPrev, chainNext     uint32 // links in a deadline chain, whose head is in the heap

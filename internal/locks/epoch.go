@@ -27,7 +27,7 @@ const maxPostponement = promotionGrace
 func (t *Table) Activate(now Time, floor Token, fx *Effects) (first Token) {
 	first = t.NewEpoch(now, floor, fx)
 	t.epoch = epochState{number: t.epoch.number + 1, token: first, startedAt: now}
-	clear(t.confirmed)
+	clear(t.epochConfirmed)
 	if t.entries.count > 0 { // an empty table needs no grace period
 		t.epoch.graceEnd, t.epoch.activationCursor = now.Add(promotionGrace), 1
 	}

@@ -23,11 +23,11 @@ func (t *Table) meldHeaps(a, b uint32) uint32 {
 		a, b = b, a
 		ca, cb = cb, ca
 	}
-	cb.next, cb.prev = ca.child, a
-	if ca.child != 0 {
-		t.claims.at(ca.child).prev = b
+	cb.next, cb.prev = ca.arrivalOrChild, a
+	if ca.arrivalOrChild != 0 {
+		t.claims.at(ca.arrivalOrChild).prev = b
 	}
-	ca.child = b
+	ca.arrivalOrChild = b
 	return a
 }
 
@@ -35,7 +35,7 @@ func (t *Table) addHolder(e *keyEntry, id uint32) {
 	c := t.claims.at(id)
 	c.next = 0
 	c.prev = 0
-	c.child = 0
+	c.arrivalOrChild = 0
 	e.rootHolder = t.meldHeaps(e.rootHolder, id)
 	e.numHolders++
 }
@@ -46,15 +46,15 @@ func (t *Table) removeHolder(e *keyEntry, id uint32) {
 	switch {
 	case id != e.rootHolder:
 		t.cutSubtree(c, id)
-		e.rootHolder = t.meldHeaps(e.rootHolder, t.meldSiblings(c.child))
-	case c.child != 0:
-		e.rootHolder = t.meldSiblings(c.child)
+		e.rootHolder = t.meldHeaps(e.rootHolder, t.meldSiblings(c.arrivalOrChild))
+	case c.arrivalOrChild != 0:
+		e.rootHolder = t.meldSiblings(c.arrivalOrChild)
 	default: // the only holder
 		e.rootHolder = 0
 	}
 	c.next = 0
 	c.prev = 0
-	c.child = 0
+	c.arrivalOrChild = 0
 }
 
 // reorderHolder restores the heap order after the expiry time of holder id has changed.
@@ -68,8 +68,8 @@ func (t *Table) reorderHolder(e *keyEntry, id uint32) {
 
 // cutSubtree unlinks a non-root holder and its descendants from the heap.
 func (t *Table) cutSubtree(c *claim, id uint32) {
-	if p := t.claims.at(c.prev); p.child == id {
-		p.child = c.next
+	if p := t.claims.at(c.prev); p.arrivalOrChild == id {
+		p.arrivalOrChild = c.next
 	} else {
 		p.next = c.next
 	}
@@ -118,8 +118,8 @@ func (t *Table) eachHolder(e *keyEntry, fn func(id uint32, c *claim) bool) {
 		if !fn(id, c) {
 			return
 		}
-		if c.child != 0 {
-			id = c.child
+		if c.arrivalOrChild != 0 {
+			id = c.arrivalOrChild
 			continue
 		}
 		for id != e.rootHolder && c.next == 0 {
@@ -137,7 +137,7 @@ func (t *Table) eachHolder(e *keyEntry, fn func(id uint32, c *claim) bool) {
 func (t *Table) heapParent(id uint32) uint32 {
 	for {
 		p := t.claims.at(id).prev
-		if t.claims.at(p).child == id {
+		if t.claims.at(p).arrivalOrChild == id {
 			return p
 		}
 		id = p

@@ -141,7 +141,7 @@ func (t *Table) viewClaim(k *keyEntry, id uint32) Claim {
 	p := t.permitOf(id)
 	v.Limit, v.Weight = p.limit, 1+p.extra
 	if c.state == waiting {
-		v.Arrival = c.child
+		v.Arrival = c.arrivalOrChild
 	} else {
 		v.Token = Token(c.refOrToken)
 		v.LeaseEnds = c.deadline
