@@ -93,9 +93,9 @@ func (c *Client) extend(ctx context.Context, key string, token uint64, lease tim
 // findLock returns this client's Lock for a grant, or nil. Changes to such a grant go through the
 // Lock, so that its Until and Context stay correct.
 func (c *Client) findLock(key string, token uint64) *Lock {
-	c.scheduler.mu.Lock()
-	defer c.scheduler.mu.Unlock()
-	if l := c.scheduler.held[token]; l != nil && l.key == key {
+	c.registry.mu.Lock()
+	defer c.registry.mu.Unlock()
+	if l := c.registry.held[token]; l != nil && l.key == key {
 		return l
 	}
 	return nil

@@ -20,7 +20,7 @@ func (a *acquisition) abandon(n *conn, cl *call) bool {
 		return false
 	}
 	a.needsCleanup = false
-	a.c.scheduler.set(&d.alarm, now.add(recancelDelay))
+	a.c.registry.setAlarm(&d.alarm, now.add(recancelDelay))
 	return true
 }
 

@@ -11,7 +11,7 @@ import (
 // before the new grant. Two grants of a semaphore are not compared.
 
 // keyIndex holds, for each key, the first of a list of its locks. Those that are still held do not
-// conflict with each other. It is guarded by scheduler.mu.
+// conflict with each other. It is guarded by registry.mu.
 type keyIndex map[string]*Lock
 
 // add registers l, unless it returns conflicts.
@@ -66,10 +66,10 @@ func (l *Lock) canShareKeyWith(other *Lock) bool {
 // is the earlier one, and was overtaken on another connection. A lower token alone does not show
 // that, because another server's tokens can be lower.
 func (a *acquisition) displace(conflicts []*Lock, l *Lock, res *result) (err error) {
-	a.c.scheduler.postpone(l)
+	a.c.registry.postpone(l)
 	defer func() {
 		if err != nil || a.spec.tokenOnly { // l will not be registered
-			a.c.scheduler.dropPostponed(l)
+			a.c.registry.dropPostponed(l)
 		}
 	}()
 	if err := a.awaitNotices(conflicts, l, res); err != nil {

@@ -105,7 +105,7 @@ func TestEveryKindOfAcquireEndsAllReaders(t *testing.T) {
 						}
 					}
 					h.client.Close()
-					if n := len(h.client.scheduler.byKey) + len(h.client.scheduler.postponed); n > 0 {
+					if n := len(h.client.registry.byKey) + len(h.client.registry.postponed); n > 0 {
 						h.Errorf("%d entries are left in the indexes", n)
 					}
 				})
@@ -128,7 +128,7 @@ func TestOfTwoGrantsInFlightTheHigherTokenStays(t *testing.T) {
 					h.Errorf("the lock with token 5: %v; the acquire with token %d: %v", fast.Err(), slowToken, slow.err)
 				}
 				time.Sleep(time.Second)
-				if len(h.client.scheduler.postponed) > 0 {
+				if len(h.client.registry.postponed) > 0 {
 					h.Error("a grant is still postponed")
 				}
 				var released []uint64

@@ -3,7 +3,7 @@ package client
 // This file runs the callbacks of WithContended.
 
 // recordWaitersLocked records the number of waiters. It returns true if the callback is not
-// running; the caller must then call startCallback after unlocking scheduler.mu.
+// running; the caller must then call startCallback after unlocking registry.mu.
 func (l *Lock) recordWaitersLocked(waiters int) (idle bool) {
 	if l.attachment == nil || l.attachment.onContended == nil || waiters == 0 {
 		return false // another Lock for the same grant, without WithContended
@@ -35,8 +35,8 @@ func (l *Lock) runCallbacks() {
 // takeWaiters returns and clears the unreported waiter count. It returns 0 if there is none or the
 // lock has ended.
 func (l *Lock) takeWaiters() (waiters int) {
-	l.c.scheduler.mu.Lock()
-	defer l.c.scheduler.mu.Unlock()
+	l.c.registry.mu.Lock()
+	defer l.c.registry.mu.Unlock()
 	if l.endErr.Load() == nil {
 		waiters = l.attachment.waiters
 	}

@@ -181,7 +181,7 @@ func TestContendedAndClose(t *testing.T) {
 
 // Pushes for locks that have ended do not accumulate.
 func TestEarlyContendedPushesAreLimited(t *testing.T) {
-	var w scheduler
+	var w registry
 	w.init(newClock())
 	for token := range uint64(10 * maxEarlyPushes) {
 		w.recordContention(token, 1)

@@ -32,7 +32,7 @@ type discovery struct {
 // schedule sets the first round for the given time, unless that is 0.
 func (d *discovery) schedule(first instant) {
 	if first != 0 {
-		d.c.scheduler.set(&d.alarm, first)
+		d.c.registry.setAlarm(&d.alarm, first)
 	}
 }
 

@@ -137,8 +137,8 @@ func blockSendQueue(q *sendQueue) (unblock func()) {
 // isAlarmSet reports whether the client's scheduler will fire a.
 func (h *harness) isAlarmSet(a *alarm) bool {
 	synctest.Wait()
-	h.client.scheduler.mu.Lock()
-	defer h.client.scheduler.mu.Unlock()
+	h.client.registry.mu.Lock()
+	defer h.client.registry.mu.Unlock()
 	return a.pos != 0 && !a.cancelled
 }
 

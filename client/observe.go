@@ -109,7 +109,7 @@ type Status struct {
 
 // Status returns the client's connections and counters.
 func (c *Client) Status() Status {
-	s := Status{Held: c.scheduler.heldCount(), Cleanups: c.scheduler.cleanupCount(), Counters: c.counters.snapshot()}
+	s := Status{Held: c.registry.heldCount(), Cleanups: c.registry.cleanupCount(), Counters: c.counters.snapshot()}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.Active = c.active

@@ -18,7 +18,7 @@ func (c *Client) handlePush(n *conn, p *push) {
 	switch p.op {
 	case wire.OpLost:
 		reason := lostReason(p.reason)
-		for _, l := range c.scheduler.recordLoss(p.token, reason) {
+		for _, l := range c.registry.recordLoss(p.token, reason) {
 			if reason == LostExpired {
 				l.expire()
 			} else {
@@ -26,7 +26,7 @@ func (c *Client) handlePush(n *conn, p *push) {
 			}
 		}
 	case wire.OpContended:
-		for _, l := range c.scheduler.recordContention(p.token, int(p.waiters)) {
+		for _, l := range c.registry.recordContention(p.token, int(p.waiters)) {
 			l.startCallback()
 		}
 	case wire.OpMoved:

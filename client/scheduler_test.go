@@ -20,13 +20,13 @@ func TestAlarmHeapMatchesModel(t *testing.T) {
 		switch rnd.IntN(3) {
 		case 0:
 			at := instant(1 + rnd.IntN(1000))
-			w.set(a, at)
+			w.setAlarm(a, at)
 			if old, ok := set[a]; !ok || at < old {
 				set[a] = at
 			}
 		case 1:
 			w.mu.Lock()
-			w.removeLocked(a)
+			w.cancelAlarmLocked(a)
 			w.mu.Unlock()
 			delete(set, a)
 		case 2:

@@ -5,8 +5,8 @@ import "holdfast/wire"
 // extensionSent records x as in flight, and lowers Until if x can shorten the lease. It must be
 // called before x is sent.
 func (l *Lock) extensionSent(x *extension, now instant) {
-	l.c.scheduler.mu.Lock()
-	defer l.c.scheduler.mu.Unlock()
+	l.c.registry.mu.Lock()
+	defer l.c.registry.mu.Unlock()
 	if l.lease.Sent(&x.Extension, now) {
 		l.publishUntilLocked()
 	}
@@ -14,8 +14,8 @@ func (l *Lock) extensionSent(x *extension, now instant) {
 
 // extensionEnded updates Until with the result of x, which was sent at sent.
 func (l *Lock) extensionEnded(x *extension, res *result, sent instant) {
-	l.c.scheduler.mu.Lock()
-	defer l.c.scheduler.mu.Unlock()
+	l.c.registry.mu.Lock()
+	defer l.c.registry.mu.Unlock()
 	if res.status != wire.StatusExtended {
 		l.lease.Failed(&x.Extension, res.outcomeUnknown())
 	} else if l.lease.Extended(&x.Extension, sent, fromMillis(res.leaseMS), x.leaseMS == l.leaseMS) {
@@ -33,7 +33,7 @@ func (l *Lock) publishUntilLocked() {
 
 // setAlarmLocked makes the lock's alarm fire no later than at, unless the lock has ended.
 func (l *Lock) setAlarmLocked(at instant) {
-	if s := &l.c.scheduler; l.endErr.Load() == nil && s.setLocked(&l.alarm, at) {
-		s.wakeUp()
+	if reg := &l.c.registry; l.endErr.Load() == nil && reg.setAlarmLocked(&l.alarm, at) {
+		reg.wakeUp()
 	}
 }
