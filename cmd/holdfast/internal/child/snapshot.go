@@ -3,8 +3,7 @@
 package child
 
 import (
-	"crypto/rand"
-	"sync"
+	"maps"
 	"time"
 )
 
@@ -20,107 +19,98 @@ type listedProcess struct {
 	parent int
 }
 
-// members is the set of a job's processes. A process joins if a listing shows it as the child of a
-// member. If its parent exits before that, only the marker in its environment identifies it.
-type members struct {
-	marker      string
-	list        func() ([]listedProcess, error)
-	hasEnvEntry func(pid int, entry string) bool
-	older       map[processID]bool // the processes that existed before the job
-	adopted     sync.Map           // the processIDs that were found in another way
-
-	byPID    map[int]listedProcess // replaced, never changed
-	listedAt time.Time             // when the listing of byPID began
+// snapshot is the known processes of a job, as a forest. It is immutable.
+type snapshot struct {
+	processTable // isGuardian has an entry for each parent that was checked
+	byPID        map[int]listedProcess
+	roots        []int     // the command and the orphans
+	listedAt     time.Time // each process was seen at this time or later
 }
 
-// newMarker returns an environment entry that is unique to one job. The name is the unique part, so
-// that the job of a nested run inherits the outer markers too.
-func newMarker() string { return "_HOLDFAST_RUN_JOB_" + rand.Text() + "=1" }
-
-// newMembers returns an empty set. Call it before the job starts.
-func newMembers(marker string, list func() ([]listedProcess, error), hasEnvEntry func(int, string) bool) *members {
-	m := &members{marker: marker, list: list, hasEnvEntry: hasEnvEntry, older: map[processID]bool{}}
-	all, _ := list() // it only shortens searches
-	for _, p := range all {
-		m.older[p.processID] = true
-	}
-	return m
+// listing is the result of one scan, of the whole machine or of the job alone.
+type listing struct {
+	began     time.Time
+	before    *snapshot // what was known when it began
+	processes []listedProcess
+	marked    map[processID]bool // those that belong to the job whatever their parent
 }
 
-// addRoots gives an empty set its first processes.
-func (m *members) addRoots(roots []listedProcess) {
-	m.byPID = map[int]listedProcess{}
-	for _, p := range roots {
-		m.byPID[p.pid] = p
+// merge returns s updated by l. A process joins if it is marked, or listed as the child of one that
+// belongs to the job. Scans overlap and end in any order, so a listing removes only processes that
+// were known when it began.
+func (s *snapshot) merge(l *listing) *snapshot {
+	next := &snapshot{byPID: s.jobIn(l), listedAt: l.began}
+	for pid, p := range s.byPID {
+		listed, ok := next.byPID[pid]
+		if l.before.has(p.processID) || (ok && listed.started >= p.started) {
+			continue
+		}
+		next.byPID[pid] = p
+		if s.listedAt.Before(next.listedAt) {
+			next.listedAt = s.listedAt
+		}
 	}
+	next.link(s)
+	return next
 }
 
-// adopt makes the processes with these PIDs and start times join at the next listing that ends. It
-// alone may be called concurrently with other methods.
-func (m *members) adopt(started map[int]int64) {
-	for pid, at := range started {
-		m.adopted.Store(processID{pid, at}, true)
-	}
-}
-
-// update adds the members' descendants, and removes the members that have exited.
-func (m *members) update() { m.refresh(func(processID) bool { return false }) }
-
-// search is update, but also adds the processes that have the marker.
-func (m *members) search() {
-	m.refresh(func(p processID) bool { return !m.older[p] && m.hasEnvEntry(p.pid, m.marker) })
-}
-
-// confirmEmpty reports whether the set is empty and stays so in two searches. One can miss a process
-// that forks and exits meanwhile.
-func (m *members) confirmEmpty() bool {
-	for i := 0; i < 2 && len(m.byPID) == 0; i++ {
-		m.search()
-	}
-	return len(m.byPID) == 0
-}
-
-// refresh keeps the set as it is if the listing fails, so that the lock is not released early.
-func (m *members) refresh(joins func(processID) bool) {
-	var settled []any // this listing shows each of them that still runs
-	for id := range m.adopted.Range {
-		settled = append(settled, id)
-	}
-	began := time.Now()
-	all, err := m.list()
-	if err != nil {
-		return
-	}
-	m.listedAt = began
+// jobIn returns the processes of l that belong to the job, by PID. One that has left s since l began
+// still counts, because only l may have seen its children.
+func (s *snapshot) jobIn(l *listing) map[int]listedProcess {
 	var queue []listedProcess
 	others := map[int][]listedProcess{} // by parent
-	for _, p := range all {
-		_, adopted := m.adopted.Load(p.processID)
-		if known, ok := m.byPID[p.pid]; (ok && known.started == p.started) || adopted || joins(p.processID) {
+	for _, p := range l.processes {
+		if s.has(p.processID) || l.before.has(p.processID) || l.marked[p.processID] {
 			queue = append(queue, p)
 		} else {
 			others[p.parent] = append(others[p.parent], p)
 		}
 	}
-	for _, id := range settled {
-		m.adopted.Delete(id)
-	}
-	m.byPID = map[int]listedProcess{}
+	job := map[int]listedProcess{}
 	for ; len(queue) > 0; queue = queue[1:] {
-		m.byPID[queue[0].pid] = queue[0]
+		job[queue[0].pid] = queue[0]
 		queue = append(queue, others[queue[0].pid]...)
+	}
+	return job
+}
+
+// link builds the forest of a new snapshot, and keeps what previous knows about guardians.
+func (s *snapshot) link(previous *snapshot) {
+	s.processTable = processTable{children: map[int][]int{}, isGuardian: map[int]bool{}}
+	for pid, p := range s.byPID {
+		parent, ok := s.byPID[p.parent]
+		if !ok {
+			s.roots = append(s.roots, pid)
+			continue
+		}
+		s.children[parent.pid] = append(s.children[parent.pid], pid)
+		if is, checked := previous.isGuardian[parent.pid]; checked && previous.has(parent.processID) {
+			s.isGuardian[parent.pid] = is
+		}
 	}
 }
 
-// table returns the members as a forest. Its roots are the command and the orphans.
-func (m *members) table() (t processTable, roots []int) {
-	t = processTable{children: map[int][]int{}, isGuardian: map[int]bool{}}
-	for pid, p := range m.byPID {
-		if _, ok := m.byPID[p.parent]; ok {
-			t.children[p.parent] = append(t.children[p.parent], pid)
-		} else {
-			roots = append(roots, pid)
+// withGuardians returns a copy that knows whether these processes are guardians.
+func (s *snapshot) withGuardians(checked map[processID]bool) *snapshot {
+	next := *s
+	next.isGuardian = maps.Clone(s.isGuardian)
+	for id, is := range checked {
+		if s.has(id) {
+			next.isGuardian[id.pid] = is
 		}
 	}
-	return t, roots
+	return &next
+}
+
+func (s *snapshot) has(id processID) bool { return s.byPID[id.pid].processID == id }
+
+func (s *snapshot) isEmpty() bool { return len(s.byPID) == 0 }
+
+// startTimes returns the start time of each process, by PID.
+func (s *snapshot) startTimes() map[int]int64 {
+	started := map[int]int64{}
+	for pid, p := range s.byPID {
+		started[pid] = p.started
+	}
+	return started
 }

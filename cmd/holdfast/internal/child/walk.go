@@ -3,91 +3,54 @@
 package child
 
 import (
-	"maps"
-	"slices"
+	"cmp"
+	"sync"
 	"time"
 )
 
-// orWalk returns the result of a scan or, if that has stalled, the processes of the last snapshot and
-// their descendants. That walk stalls only for one of them. It has no timeout: a signal would orphan
-// that very process, which may be new.
-func (s *scanner) orWalk(scanned *snapshot) *snapshot {
-	if scanned != nil {
-		return scanned
-	}
-	last, began := s.lastSnapshot(), time.Now()
-	found, err := last.walk()
-	if err == nil && time.Since(began) > maxSnapshotAge { // it lacks the processes that started while it stalled
-		found, err = found.walk()
-	}
-	if err != nil {
-		return s.scan((*members).search)
-	}
-	s.remember(last, found)
-	select {
-	case s.walked <- struct{}{}:
-	default:
-	}
-	return found
+// walk lists some processes and their descendants. It looks them up concurrently, so that one that
+// hangs in its exec hides none that already runs.
+type walk struct {
+	known  *snapshot
+	visits sync.WaitGroup
+	seen   sync.Map // the PIDs that were listed as children
+
+	mu    sync.Mutex // guards the fields below
+	found []listedProcess
+	err   error // the first one
 }
 
-// walk returns the processes of s that still run, and their descendants. The result is as old as s.
-func (s *snapshot) walk() (*snapshot, error) {
-	partial, err := listSubtrees(slices.Collect(maps.Keys(s.byPID)))
-	m := &members{byPID: s.byPID, list: func() ([]listedProcess, error) { return partial, nil }}
-	m.update()
-	return (&snapshot{listedAt: s.listedAt}).with(m.byPID, s.isGuardian), err
+// listSubtrees lists the processes that now have the PIDs of s, and their descendants. It waits for no other process.
+func listSubtrees(s *snapshot) ([]listedProcess, error) {
+	w := &walk{known: s}
+	for pid := range s.byPID {
+		w.visits.Go(func() { w.visit(pid, 0) })
+	}
+	w.visits.Wait()
+	return w.found, w.err
 }
 
-// listSubtrees lists these processes and their descendants, and waits for no other process.
-func listSubtrees(queue []int) (all []listedProcess, err error) {
-	for seen := map[int]bool{}; len(queue) > 0; queue = queue[1:] {
-		pid := queue[0]
-		if seen[pid] {
-			continue
-		}
-		seen[pid] = true
-		found, err := lookUpJobProcess(pid)
-		if err != nil {
-			return nil, err
-		}
-		children, err := listJobChildren(pid)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, found...)
-		queue = append(queue, children...)
-	}
-	return all, nil
-}
-
-// remember makes the found processes members. They replace the last snapshot if that is still old, and
-// are otherwise added to it.
-func (s *scanner) remember(old, found *snapshot) {
-	s.members.adopt(found.startTimes())
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.last != old {
-		found = s.last.with(found.byPID, s.last.isGuardian)
-	}
-	s.last, s.walkedAt = found, time.Now()
-	select {
-	case s.found <- struct{}{}:
-	default:
-	}
-}
-
-// addReported adds processes to the last snapshot, which then counts as old, so that each PID is
-// checked for reuse before a signal.
-func (s *scanner) addReported(started map[int]int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	all := map[int]listedProcess{}
-	maps.Copy(all, s.last.byPID)
-	for pid, at := range started {
-		if all[pid].started < at {
-			all[pid] = listedProcess{processID: processID{pid, at}}
+// visit lists a process that was just seen as the child of parent, or that was known if parent is 0.
+func (w *walk) visit(pid, parent int) {
+	children, childrenErr := listJobChildren(pid) // first, because it never stalls
+	for _, child := range children {
+		_, known := w.known.byPID[child]
+		_, seen := w.seen.LoadOrStore(child, true)
+		if !known && !seen {
+			w.visits.Go(func() { w.visit(child, pid) })
 		}
 	}
-	s.last, s.walkedAt = (&snapshot{}).with(all, s.last.isGuardian), time.Now()
+	began := time.Now()
+	found, err := lookUpJobProcess(pid)
+	stalled := time.Since(began) > maxSnapshotAge // scan then walks again, which corrects the entries below
+	switch {
+	case stalled && parent != 0 && len(found) > 0:
+		found[0].parent = parent // it may have been orphaned meanwhile
+	case stalled && parent == 0 && len(found) == 0:
+		found = append(found, w.known.byPID[pid]) // it has exited meanwhile, but its children belong to the job
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.found = append(w.found, found...)
+	w.err = cmp.Or(w.err, childrenErr, err)
 }
