@@ -302,6 +302,24 @@ func TestJobIsFollowedCloselyAfterASignalInAStall(t *testing.T) {
 	}
 }
 
+// The process that holds up the poll is an orphan when the signal is due, so it does not delay that signal.
+func TestCleanupIsFollowedWhileAnEarlierPollHangs(t *testing.T) {
+	onFakeMachine(t, func(t *testing.T, m *fakeMachine) {
+		m.start(workerPID, commandPID)
+		m.start(hangingPID, workerPID)
+		m.hang(hangingPID)
+		go m.poll()
+		time.Sleep(time.Minute)
+		m.exit(workerPID)
+		m.signalAll(unix.SIGTERM, false)
+		m.start(latePID, commandPID)
+		time.Sleep(maxPollPause)
+		m.wantKnown(commandPID, latePID)
+		m.resume(hangingPID)
+		m.wantKnown(commandPID, hangingPID, latePID)
+	})
+}
+
 func TestJobIsFollowedWhenAStallFollowsAnother(t *testing.T) {
 	onFakeMachine(t, func(t *testing.T, m *fakeMachine) {
 		m.hang(strangerPID)
@@ -351,6 +369,19 @@ func TestHangingProcessHidesNoneThatAlreadyRuns(t *testing.T) {
 		m.exit(workerPID)
 		m.resume(hangingPID)
 		m.wantKnown(hangingPID, latePID)
+	})
+}
+
+func TestChildIsKeptIfItsParentExitsDuringAShortExec(t *testing.T) {
+	onFakeMachine(t, func(t *testing.T, m *fakeMachine) {
+		m.start(workerPID, commandPID)
+		m.hang(workerPID)
+		go m.scanner.scan(byParent, 0)
+		time.Sleep(maxSnapshotAge / 4)
+		m.exit(commandPID)
+		m.resume(workerPID)
+		m.check()
+		m.wantKnown(workerPID)
 	})
 }
 

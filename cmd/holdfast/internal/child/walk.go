@@ -42,9 +42,9 @@ func (w *walk) visit(pid, parent int) {
 	}
 	began := time.Now()
 	found, err := lookUpJobProcess(pid)
-	stalled := time.Since(began) > maxSnapshotAge // scan then walks again, which corrects the entries below
-	switch {
-	case stalled && parent != 0 && len(found) > 0:
+	stalled := time.Since(began) > maxSnapshotAge
+	switch { // the next scan corrects these entries
+	case parent != 0 && len(found) > 0:
 		found[0].parent = parent // it may have been orphaned meanwhile
 	case stalled && parent == 0 && len(found) == 0:
 		found = append(found, w.known.byPID[pid]) // it has exited meanwhile, but its children belong to the job
