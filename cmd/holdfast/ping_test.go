@@ -68,3 +68,13 @@ func TestPingUsage(t *testing.T) {
 		}
 	}
 }
+
+func TestHelloNamesTheVersion(t *testing.T) {
+	t.Parallel()
+	s := fakeserver.New("n1")
+	runCLI(t.Context(), nil, "ping", "-c1", "--addr", s.Start(t))
+	want := "holdfast/" + strings.Fields(runCLI(t.Context(), nil, "version").stdout)[1]
+	if hellos := s.Requests(wire.OpHello); len(hellos) != 1 || string(hellos[0].Software) != want {
+		t.Errorf("%+v; want one from %s", hellos, want)
+	}
+}
