@@ -320,6 +320,23 @@ func TestCleanupIsFollowedWhileAnEarlierPollHangs(t *testing.T) {
 	})
 }
 
+// Only a poll from before the SIGKILL has seen the orphan.
+func TestHangingOrphanIsKilledAsSoonAsItResumes(t *testing.T) {
+	onFakeMachine(t, func(t *testing.T, m *fakeMachine) {
+		m.start(workerPID, commandPID)
+		m.start(hangingPID, workerPID)
+		m.hang(hangingPID)
+		go m.check()
+		time.Sleep(time.Minute)
+		m.exit(workerPID)
+		m.killStopped()
+		m.resume(hangingPID)
+		if !m.signalled[m.processes[hangingPID].processID] {
+			t.Errorf("only %v were killed", m.signalled)
+		}
+	})
+}
+
 func TestJobIsFollowedWhenAStallFollowsAnother(t *testing.T) {
 	onFakeMachine(t, func(t *testing.T, m *fakeMachine) {
 		m.hang(strangerPID)
