@@ -86,7 +86,9 @@ func TestNoAdviceToStartAServer(t *testing.T) {
 	s := startServer(t)
 	s.process.Kill()
 	for _, args := range [][]string{{"status"}, {"status", "--addr", s.nativeAddr}} {
-		if o := s.runCLI(args...); o.code != exitFailure || strings.Contains(o.stderr, "holdfastd") || !strings.Contains(o.stderr, "list all nodes") {
+		o := s.runCLI(args...)
+		text := strings.ToLower(strings.Replace(o.stderr, "Is holdfastd running there? If your server is elsewhere", "", 1))
+		if o.code != exitFailure || strings.Contains(text, "holdfastd") || strings.Contains(text, "start") || !strings.Contains(text, "list all nodes") {
 			t.Errorf("%v: %+v", args, o)
 		}
 	}

@@ -72,12 +72,12 @@ func TestWhyAndDeadlocks(t *testing.T) {
 	s.startCLI("", "acquire", "a", "--owner", "job")
 	s.startCLI("", "acquire", "b", "--owner", "owner-of-a")
 	s.awaitOutput(`^job has waited .* for a \(queue position 1\)
-  held by owner-of-a .*: disconnected, no extension seen, .*
+  held by owner-of-a .*: no connection or extension, .*
   owner-of-a has waited .* for b .*
     held by owner-of-b .*
     root: owner-of-b is not waiting`, "why", "job")
-	s.awaitOutput(`(?s)not waiting.*HOLDS.*\nb .* 1 +disconnected`, "why", "owner-of-b")
-	s.awaitOutput(`owner-of-a: disconnected`, "show", "a")
+	s.awaitOutput(`(?s)not waiting.*HOLDS.*\nb .* 1 +no connection`, "why", "owner-of-b")
+	s.awaitOutput(`owner-of-a: no connection`, "show", "a")
 	s.awaitOutput(`^0 suspected`, "deadlocks")
 
 	s.startCLI("", "acquire", "a", "--owner", "owner-of-b")

@@ -15,7 +15,7 @@ var commandHints = map[string]string{
 	"run":     "lock exec with",
 	"release": "unlock free",
 	"extend":  "renew refresh keepalive",
-	"ls":      "list keys locks",
+	"ls":      "keys locks",
 	"show":    "get inspect describe",
 	"status":  "health info cluster",
 	"member":  "nodes",

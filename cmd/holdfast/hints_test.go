@@ -14,7 +14,7 @@ func TestFirstGuessesGetAHint(t *testing.T) {
 		"lock job --ttl 5":          "\tacquire\n\trun\n",
 		"unlock job 1":              "this?\n\trelease\n",
 		"renew job 1":               "this?\n\textend\n",
-		"list":                      "\tls\n",
+		"keys":                      "\tls\n",
 		"acquire job --ttl 5":       "this?\n\t--lease: time until the lock expires",
 		"extend job 1 --ttl=5":      "this?\n\t--lease: ",
 		"redis-proxy --ttl 5":       "this?\n\t--default-ttl: ",
@@ -29,12 +29,25 @@ func TestFirstGuessesGetAHint(t *testing.T) {
 		"acquire --key job":         "unknown flag: --key\nUsage: holdfast acquire KEY",
 		"acquire job -ttl 5":        "this?\n\t--lease: ",
 		"acquire job -lease 5":      "this?\n\t--lease: ",
-		"run job ls -l":             "in -l\nUsage: holdfast run KEY [flags] -- CMD",
+		"run job ls -l":             "holdfast: put -- between KEY and the command: holdfast run job -- CMD\nSee ",
+		"run job --try ls --all":    "put -- between KEY and the command",
+		"run job git log --wait":    "put -- between KEY and the command",
+		"run job -l ls":             "in -l\nUsage: holdfast run KEY [flags] -- CMD",
+		"run job --wait soon -- ls": `--wait: "soon"; `,
 		"status --ttl 5":            "unknown flag: --ttl\nSee ",
 	} {
 		if o := runCLI(t.Context(), nil, strings.Fields(args)...); o.code != exitFailure || !strings.Contains(o.stderr, want) {
 			t.Errorf("%s: %+v; want %q", args, o, want)
 		}
+	}
+}
+
+func TestListIsAnAliasOfLs(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.mustRunCLI("acquire", "job")
+	if out := s.mustRunCLI("list", "j"); !strings.Contains(out, "\njob ") {
+		t.Error(out)
 	}
 }
 

@@ -96,13 +96,19 @@ func TestOnlyAHolderThatStoppedExtendingLooksCrashed(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
 	token := strings.TrimSpace(s.runCLI("acquire", "job", "--owner", "script", "--lease", "10m").stdout)
-	s.awaitOutput(`script: disconnected`, "show", "job")
+	for _, args := range [][]string{{"show", "job"}, {"why", "job"}, {"why", "script"}} {
+		s.awaitOutput(`no connection or extension, as is normal after 'holdfast acquire'`, args...)
+		if out := s.mustRunCLI(args...); strings.Contains(out, "disconnected") {
+			t.Errorf("%s: %s", args, out)
+		}
+	}
 	s.awaitOutput(`job +held +script +\d`, "ls")
 	if o := s.runCLI("force-release", "job", "--reason", "test"); !strings.Contains(o.stderr, "may still be running") {
 		t.Errorf("force-release does not warn: %+v", o)
 	}
 	s.runCLI("extend", "job", token, "--lease", "10m")
 	s.awaitOutput(`job +held +script \(disconnected\)`, "ls")
+	s.awaitOutput(`script: disconnected, extended`, "show", "job")
 }
 
 // A job with a long lease can crash before its first extension.

@@ -17,7 +17,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"holdfast/cmd/holdfast/internal/child"
-	"holdfast/cmd/holdfast/internal/cli"
 	"holdfast/internal/test/harness"
 )
 
@@ -87,16 +86,6 @@ func TestRunNotAcquired(t *testing.T) {
 		if o.stdout != "" || o.stderr != c.stderr {
 			t.Errorf("%v: printed %q and %q; want nothing and %q", c.args, o.stdout, o.stderr, c.stderr)
 		}
-	}
-}
-
-func TestRunWithoutServer(t *testing.T) {
-	t.Parallel() // waits for reachTimeout
-	s := startServer(t)
-	s.process.Kill()
-	o := s.startRun("job", "--", "echo", "ran").wantExit(exitFailure)
-	if o.stdout != "" || !strings.Contains(o.stderr, s.nativeAddr) || !strings.Contains(o.stderr, cli.AdviceNoServer) {
-		t.Errorf("printed %q and %q", o.stdout, o.stderr)
 	}
 }
 

@@ -35,7 +35,7 @@ const (
 var activityPhrases = [Unknown]struct{ singular, plural string }{
 	Gone:      {"has disconnected since its last extension", "have disconnected since their last extension"},
 	Overdue:   {"has stopped extending", "have stopped extending"},
-	Absent:    {"has disconnected without extending", "have disconnected without extending"},
+	Absent:    {"keeps no connection (normal after 'holdfast acquire')", "keep no connection (normal after 'holdfast acquire')"},
 	Live:      {"is connected and extending", "are connected and extending"},
 	Extending: {"has been extending", "have been extending"},
 	Present:   {"is connected but has not extended yet", "are connected but have not extended yet"},

@@ -19,7 +19,7 @@ func TestHeadline(t *testing.T) {
 		{[]Holder{frozen}, 1, "its holder has stopped extending"},
 		{[]Holder{{Extended: true, LeaseLeft: time.Second}}, 1, "its holder has been extending"},
 		{[]Holder{{Connected: true}}, 1, "its holder is connected but has not extended yet"},
-		{[]Holder{{Disconnected: true}}, 1, "its holder has disconnected without extending"},
+		{[]Holder{{Disconnected: true}}, 1, "its holder keeps no connection (normal after 'holdfast acquire')"},
 		{[]Holder{{Disconnected: true, Extended: true}}, 1, "its holder has disconnected since its last extension"},
 		{[]Holder{{Disconnected: true, Extended: true, Finished: true}}, 1, "its holder has finished"},
 		{[]Holder{live, live}, 2, "its holders are connected and extending"},

@@ -71,6 +71,8 @@ func DescribeLiveness(h *httpapi.Holder) string {
 		return extended
 	case *h.Connected:
 		return "connected, " + extended
+	case h.ExtendedAgo == nil:
+		return "no connection or extension, as is normal after 'holdfast acquire'"
 	}
 	return "disconnected, " + extended
 }
