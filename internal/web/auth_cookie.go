@@ -155,9 +155,11 @@ func (s *Server) forwardedCookies(r *http.Request) string {
 	return strings.Join(cookies, "; ")
 }
 
+// newHTTPCookie returns a cookie that a browser also sends with a link from another site, such as a
+// chat. That is safe because no GET changes anything, and checkOrigin refuses the other methods.
 func (s *Server) newHTTPCookie(r *http.Request, name, value string, maxAge int) *http.Cookie {
 	return &http.Cookie{
 		Name: name, Value: value, Path: cmp.Or(s.cfg.BasePath, "/"), MaxAge: maxAge,
-		HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: s.clientScheme(r) == "https",
+		HttpOnly: true, SameSite: http.SameSiteLaxMode, Secure: s.clientScheme(r) == "https",
 	}
 }

@@ -54,13 +54,13 @@ func TestCookieValidity(t *testing.T) {
 	}
 }
 
-// A cookie is HttpOnly and SameSite=Strict. Over TLS it is also Secure and has the __Host- prefix.
+// A cookie is HttpOnly and SameSite=Lax. Over TLS it is also Secure and has the __Host- prefix.
 func TestCookieAttributes(t *testing.T) {
 	s := newServer(t, Config{Auth: guardWithTokens(nil)}, nil)
 	for target, want := range map[string]string{
-		"http://n1:7621/":  "holdfast_session_7621=v; Path=/; Max-Age=9; HttpOnly; SameSite=Strict",
-		"http://n1/":       "holdfast_session_80=v; Path=/; Max-Age=9; HttpOnly; SameSite=Strict",
-		"https://n1:7621/": "__Host-holdfast_session_7621=v; Path=/; Max-Age=9; HttpOnly; Secure; SameSite=Strict",
+		"http://n1:7621/":  "holdfast_session_7621=v; Path=/; Max-Age=9; HttpOnly; SameSite=Lax",
+		"http://n1/":       "holdfast_session_80=v; Path=/; Max-Age=9; HttpOnly; SameSite=Lax",
+		"https://n1:7621/": "__Host-holdfast_session_7621=v; Path=/; Max-Age=9; HttpOnly; Secure; SameSite=Lax",
 	} {
 		r := httptest.NewRequest("GET", target, nil)
 		if got := s.newHTTPCookie(r, s.cookieName(r), "v", 9).String(); got != want {

@@ -44,7 +44,7 @@ func TestSignIn(t *testing.T) {
 		expectHeader(t, h, "Location", location)
 		s.expectLog(`msg="signed in" event=auth identity=reader remote=192.0.2.1:1234`)
 		cookie, attributes, _ := strings.Cut(h.Get("Set-Cookie"), "; ")
-		if s.expect(newRequest("GET", "/ui/help", "Cookie", cookie), 200, ""); attributes != "Path=/; Max-Age=43200; HttpOnly; SameSite=Strict" {
+		if s.expect(newRequest("GET", "/ui/help", "Cookie", cookie), 200, ""); attributes != "Path=/; Max-Age=43200; HttpOnly; SameSite=Lax" {
 			t.Errorf("the cookie has %s", attributes)
 		}
 	}

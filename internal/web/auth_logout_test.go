@@ -180,7 +180,7 @@ func TestWhichCookiesAreSignedOut(t *testing.T) {
 			t.Errorf("%s is revoked: %t", name, revoked)
 		}
 		if signedOut {
-			deleted = append(deleted, name+"=; Path=/; Max-Age=0; HttpOnly; SameSite=Strict")
+			deleted = append(deleted, name+"=; Path=/; Max-Age=0; HttpOnly; SameSite=Lax")
 			lines = append(lines, `msg="signed out" event=auth identity=alice remote=192.0.2.1:1234`)
 		}
 	}

@@ -8,7 +8,7 @@ export function current() {
 
 export function choose(name) {
 	document.documentElement.dataset.theme = name;
-	document.cookie = `holdfast_theme=${name}; path=${new URL("..", import.meta.url).pathname}; max-age=31536000; samesite=strict`;
+	document.cookie = `holdfast_theme=${name}; path=${new URL("..", import.meta.url).pathname}; max-age=31536000; samesite=lax`;
 	for (const button of document.querySelectorAll(".theme button")) {
 		button.setAttribute("aria-pressed", String(button.value === name));
 	}

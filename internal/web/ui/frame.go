@@ -172,7 +172,7 @@ func (u *UI) handleSetTheme(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	http.SetCookie(w, &http.Cookie{
-		Name: themeCookie, Value: in.Get("theme"), Path: basepath.Add(r.Context(), "/"), MaxAge: 365 * 24 * 3600, SameSite: http.SameSiteStrictMode,
+		Name: themeCookie, Value: in.Get("theme"), Path: basepath.Add(r.Context(), "/"), MaxAge: 365 * 24 * 3600, SameSite: http.SameSiteLaxMode,
 	})
 	redirect(w, r, SafeReturnPath(in.Get("back")))
 }
