@@ -11,6 +11,7 @@ type epochState struct {
 	graceEnd         Time   // end of the post-promotion grace period; 0 = none
 	activationCursor uint32 // where ContinueActivation resumes; 0 = it has finished
 	sweptAt          Time   // the last sweep for a limit
+	ended            bool   // the table has stepped down
 }
 
 // promotionGrace is the length of the post-promotion grace period. A client must not lose its lock

@@ -68,7 +68,7 @@ func (l Liveness) ClientLost() bool {
 type Connection uint8
 
 const (
-	NoConnection Connection = iota // the lock was acquired over HTTP, or at another node
+	NoConnection Connection = iota // the lock was acquired over HTTP or at another node, or this node is a standby
 	Connected
 	Disconnected
 )
@@ -79,7 +79,7 @@ func (t *Table) liveness(c *claim) Liveness {
 		l.Extended = c.deadline.Add(-c.leaseDuration())
 	}
 	switch {
-	case c.session == 0 || t.origins.at(c.origin).Transport == "http":
+	case c.session == 0 || t.epoch.ended || t.origins.at(c.origin).Transport == "http":
 	case t.isConnected(c.session):
 		l.Connection = Connected
 	default:

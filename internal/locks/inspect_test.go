@@ -27,6 +27,11 @@ func TestLiveness(t *testing.T) {
 	key = []byte("by-http")
 	c.expectCode(Granted, Command{Op: OpAcquire, Session: clientSession(1), Key: key, Origin: &Origin{Transport: "http"}})
 	expect(Liveness{Extended: Never, Connection: NoConnection})
+
+	key = []byte("k")
+	c.StepDown(&c.fx)
+	c.do(Command{Op: OpDetach, Session: clientSession(1)}) // the client moves to the new active node
+	expect(Liveness{Extended: c.now, Connection: NoConnection})
 }
 
 func TestSnapshotKeepsWaitAndHoldTimes(t *testing.T) {

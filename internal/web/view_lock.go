@@ -80,7 +80,7 @@ func (s *Server) lockView(r *http.Request, in lockInput) *reply.Response {
 	}
 	v, epoch, _ := s.node.View([]byte(in.key), maxListedHolders, listed)
 	now := s.node.Now()
-	isOperator := callerOf(r).Has(auth.Operate)
+	isOperator, isStandby := callerOf(r).Has(auth.Operate), !s.activeNode().Here
 	body := lockBody{
 		Key: in.key, State: stateName(v.Mode), Mode: reply.ModeName(v.Mode), Slots: v.Slots, Used: v.Used,
 		Holders: make([]holderBody, len(v.Holders)), HoldersTotal: v.HoldersTotal,
@@ -91,6 +91,9 @@ func (s *Server) lockView(r *http.Request, in lockInput) *reply.Response {
 	}
 	for i := range v.Waiters {
 		body.Waiters[i] = newWaiterBody(&v.Waiters[i], now, isOperator)
+		if isStandby { // it does not know, and the field cannot be null
+			body.Waiters[i].Connected = true
+		}
 	}
 	return s.confirmRead(r, in.local, epoch, reply.OK(body, fmt.Sprintf("%s: %d hold it, %d wait for it", body.State, v.HoldersTotal, v.WaitersTotal)))
 }

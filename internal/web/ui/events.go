@@ -54,7 +54,7 @@ func (u *UI) serveEvents(w http.ResponseWriter, r *http.Request) {
 		p.Events = eventRows(u.newViewer(r).recentEvents(EventFilter{Kind: p.Kind, Prefix: p.Prefix}, maxEventRows), p.now)
 	}
 	if p.Kind != "grant" && p.Kind+p.Prefix != "" {
-		p.EmptyText = "No recent events match the filter."
+		p.EmptyText = p.noneKnown("No recent events match the filter.")
 	}
 	writePage(w, r, http.StatusOK, eventsView(p))
 }

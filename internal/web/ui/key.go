@@ -89,6 +89,9 @@ func (u *UI) serveKey(w http.ResponseWriter, r *http.Request) {
 	viewer := u.newViewer(r)
 	canAct := viewer.isOperator && u.canAct(r)
 	p := newKeyPage(&v, now, viewer.isOperator, canAct)
+	for i := range p.Holders {
+		u.markMissedExtensions(&p.Holders[i], &v.Holders[i])
+	}
 	p.layout = u.newLayout(r, "locks", "Key")
 	if p.Health.State == membership.NoService {
 		p.Forecast = "Nothing is granted until the service is back."

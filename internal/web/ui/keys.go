@@ -175,7 +175,7 @@ func (u *UI) addHolderDetails(row *keyRow, r *locks.Row) {
 	if h := u.cfg.Node.HolderOf(r); h != nil {
 		percent := leasePercent(h, u.cfg.Node.Now())
 		row.Value, row.Liveness = h.Origin.Value, h.Liveness
-		row.LeasePercent, row.LeaseLow = &percent, percent < explain.LowLeasePercent && !h.Finished
+		row.LeasePercent, row.LeaseLow = &percent, percent < explain.LowLeasePercent && !h.Finished && !u.missedExtensions(h)
 	}
 }
 

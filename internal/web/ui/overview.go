@@ -92,6 +92,9 @@ func (u *UI) serveOverview(w http.ResponseWriter, r *http.Request) {
 		p.PinnedActive = at.Name
 	}
 	p.TopLists, p.Hot = append(viewer.topLists(top), viewer.recentExpiries(p.now)), top.hot
+	for i := range p.TopLists {
+		p.TopLists[i].EmptyText = p.noneKnown(p.TopLists[i].EmptyText)
+	}
 	writePage(w, r, http.StatusOK, overviewView(p))
 }
 
@@ -143,6 +146,8 @@ func activityTiles(st *node.Status, clients []node.Client, samples []node.Sample
 		all[0].Note = "not active"
 		all[1].Value = "–"
 		all[1].Note = "not active"
+		all[2].Note = strings.Replace(all[2].Note, "10 min", formatDuration(time.Duration(len(samples))*time.Second), 1)
+		all[3].Note = strings.TrimSpace(all[3].Note + " to this node")
 	}
 	return all
 }
@@ -165,8 +170,11 @@ func summarizeTransports(clients []node.Client) string {
 // except in Raft mode.
 func nodeRows(members []node.Member, q *node.Quorum, at node.ActiveNode, now time.Time, frozen bool) []nodeRow {
 	var all []nodeRow
-	for i := range members {
-		all = append(all, newNodeRow(&members[i], now, frozen && members[i].Self))
+	for _, m := range members {
+		if !at.Here { // only the active node measures it
+			m.Behind = 0
+		}
+		all = append(all, newNodeRow(&m, now, frozen && m.Self))
 	}
 	cluster := observeCluster(members, q, at)
 	for _, name := range cluster.Unlisted() {

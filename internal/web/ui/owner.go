@@ -53,7 +53,10 @@ func (u *UI) serveOwner(w http.ResponseWriter, r *http.Request) {
 	p := ownerPage{layout: u.newLayout(r, "", "Owner"), Name: name, Truncated: o.ChainTruncated, HoldsTotal: o.HoldsTotal}
 	p.Summary = "holds " + pluralize(o.HoldsTotal, "lock") + ", waits for " + formatInt(o.WaitsTotal)
 	holder := func(key string, c *locks.Claim) holderRow {
-		return newHolderRow(key, new(c.Holder(now)), now, viewer.isOperator, false)
+		h := c.Holder(now)
+		row := newHolderRow(key, &h, now, viewer.isOperator, false)
+		u.markMissedExtensions(&row, &h)
+		return row
 	}
 	for _, l := range o.Chain {
 		row := chainRow{Link: l, Waited: formatDuration(now.Sub(l.Since))}

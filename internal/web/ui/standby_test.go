@@ -1,0 +1,46 @@
+package ui_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/internal/node"
+	"holdfast/internal/web"
+)
+
+// asStandby makes the dashboard believe that n2 is active.
+func asStandby(c *web.Config) {
+	c.UI.Active = func() node.ActiveNode { return node.ActiveNode{Name: "n2"} }
+	c.UI.Members = fakeMembers
+}
+
+// Each case is a statement of the active node that a standby must not make, and what it says instead.
+func TestStandbySaysOnlyWhatItKnows(t *testing.T) {
+	t.Parallel()
+	active, standby := newFixture(t, withFakeData), newFixture(t, asStandby)
+	for _, s := range []*fixture{active, standby} {
+		s.hold("k", time.Hour)
+		s.hold("alone", time.Hour)
+		s.addWaiters("k", 1, 0)
+		s.waiterSession.Close() // on a standby, no waiter has a session
+	}
+	for _, c := range []struct{ path, claim, instead string }{
+		{"/ui/lock?key=k", "disconnected, position kept", "Only the active node knows"},
+		{"/ui/lock?key=alone", "No waiters.", "None that this node knows of."},
+		{"/ui/owner?name=build-7.example/412", "No request with exactly this owner label is waiting.", "None that this node knows of."},
+		{"/ui/deadlocks", "None. A cycle", "None that this node knows of. A cycle"},
+		{"/ui/events?kind=limit", "No recent events match the filter.", "None that this node knows of."},
+		{"/ui/clients?q=nobody", "No client is connected.", "No client is connected to this node."},
+		{"/", "2 events 1 ms", "None that this node knows of."},
+	} {
+		squeeze := strings.NewReplacer(" ", "").Replace
+		if text := active.textOf(t, c.path); !strings.Contains(squeeze(text), squeeze(c.claim)) || strings.Contains(text, c.instead) {
+			t.Errorf("%s on the active node, want %q: %s", c.path, c.claim, text)
+		}
+		if text := standby.textOf(t, c.path); strings.Contains(squeeze(text), squeeze(c.claim)) || !strings.Contains(text, c.instead) {
+			t.Errorf("%s on a standby, want %q: %s", c.path, c.instead, text)
+		}
+	}
+}
+
