@@ -1,8 +1,8 @@
 // live keeps the open page up to date: when the node says that something has
 // changed, the page is asked for again and what differs is put into place.
 import { feed } from "./feed.js";
-import { morph } from "./morph.js";
-import { offer, patchRows, withdraw } from "./rows.js";
+import { update } from "./lists.js";
+import { guardTaps, recordMoves } from "./taps.js";
 
 const atLeast = 1000; // from one refresh to the next
 const restFor = 4; // times what the last one took: a node with a million keys has other things to do
@@ -38,6 +38,7 @@ export function follow() {
 	document.addEventListener("visibilitychange", () => document.hidden || refreshSoon());
 	setInterval(tick, 1000);
 	if (!pill) return;
+	guardTaps();
 	pauseButton.hidden = false;
 	pauseButton.addEventListener("click", togglePause);
 	const notified = () => {
@@ -128,7 +129,7 @@ async function refresh() {
 	}
 	answers = page !== null;
 	if (page && !paused) {
-		apply(page);
+		recordMoves(() => update(page));
 		freshAt = Date.now();
 	}
 	busy = false;
@@ -150,33 +151,6 @@ async function ask(url, signal) {
 	} catch {
 		return null; // the pill tells how old the page is
 	}
-}
-
-function apply(page) {
-	for (const part of document.querySelectorAll("[data-live=on]")) {
-		const fresh = page.getElementById(part.id);
-		if (fresh) applyPart(part, fresh);
-	}
-}
-
-function applyPart(part, fresh) {
-	const table = part.querySelector("table[data-rows]");
-	const wanted = fresh.querySelector("table[data-rows]");
-	if (!table || !wanted || table.tBodies[0].rows.length === 0) {
-		morph(part, fresh);
-		return;
-	}
-	const shown = table.tBodies[0];
-	const full = wanted.tBodies[0].cloneNode(true);
-	if (!patchRows(shown, wanted.tBodies[0])) {
-		withdraw();
-	} else {
-		offer(table, () => morph(shown, full));
-	}
-	wanted.tBodies[0].replaceWith(shown.cloneNode(true)); // the rows are done
-	const note = document.querySelector(".moved");
-	if (note) wanted.closest(".scroll").before(note.cloneNode(true));
-	morph(part, fresh);
 }
 
 function show() {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 )
@@ -49,4 +50,14 @@ func Freeze() Step {
 // Resume undoes Freeze, except that the page stays hidden.
 func Resume() Step {
 	return commandStep(page.SetWebLifecycleState, page.SetWebLifecycleStateParams{State: "active"})
+}
+
+// MoveMouse moves the pointer to a position in the viewport.
+func MoveMouse(x, y float64) Step {
+	return commandStep(input.DispatchMouseEvent, input.DispatchMouseEventParams{Type: "mouseMoved", X: x, Y: y})
+}
+
+// Touch puts a finger on a position in the viewport.
+func Touch(x, y float64) Step {
+	return commandStep(input.DispatchTouchEvent, input.DispatchTouchEventParams{Type: "touchStart", TouchPoints: []*input.TouchPoint{{X: x, Y: y}}})
 }

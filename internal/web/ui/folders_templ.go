@@ -26,7 +26,7 @@ func folderListView(l folderList) templ.Component {
 		}
 		ctx = templ.InitializeContext(ctx)
 		ctx = templ.ClearChildren(ctx)
-		templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 1, "<nav id=\"folders\" aria-label=\"Key prefixes\">")
+		templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 1, "<nav id=\"folders\" aria-label=\"Key prefixes\" data-list=\"folders\" data-focus-holds>")
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/a-h/templ"
 
@@ -82,7 +81,7 @@ func formatBytes(n int64) string {
 
 // displayTime is a time in the formats that pages use.
 type displayTime struct {
-	Text    string // 16:04:05
+	Text    string // 16:04:05 UTC
 	Full    string // 2026-12-01 16:04:05 UTC
 	RFC3339 string // for the datetime attribute
 }
@@ -92,7 +91,7 @@ func newDisplayTime(t time.Time) displayTime {
 		return displayTime{Text: "–"}
 	}
 	t = t.UTC()
-	return displayTime{t.Format(time.TimeOnly), t.Format("2006-01-02 15:04:05") + " UTC", t.Format(time.RFC3339)}
+	return displayTime{t.Format("15:04:05 MST"), t.Format("2006-01-02 15:04:05 MST"), t.Format(time.RFC3339)}
 }
 
 // Date returns the day as 2026-12-01.
@@ -109,64 +108,12 @@ func formatAge(now, t time.Time) string {
 	return formatDuration(now.Sub(t))
 }
 
-// textSegment is a part of a client-supplied string.
-type textSegment struct {
-	Text        string
-	IsCodePoint bool // Text is the U+XXXX code of an invisible character
-}
-
-// splitInvisible splits text into segments, replacing each invisible or bidirectional control
-// character with its code point, so that nothing in a key or label is hidden.
-func splitInvisible(text string) []textSegment {
-	var all []textSegment
-	plain := 0
-	for i, r := range text {
-		if unicode.IsGraphic(r) && !isBlankGraphic(r) {
-			continue
-		}
-		if plain < i {
-			all = append(all, textSegment{Text: text[plain:i]})
-		}
-		all = append(all, textSegment{fmt.Sprintf("U+%04X", r), true})
-		plain = i + len(string(r))
-	}
-	if plain < len(text) {
-		all = append(all, textSegment{Text: text[plain:]})
-	}
-	return all
-}
-
-// numberPattern matches a number of several digits, including dotted ones such as IPv4 addresses.
-var numberPattern = regexp.MustCompile(`\d(\.?\d)+`)
-
-// splitBeforeNumbers splits text where a line may break. A number that does not fit on a line then
-// moves to the next as a whole.
-func splitBeforeNumbers(text string) (parts []string) {
-	start := 0
-	for _, match := range numberPattern.FindAllStringIndex(text, -1) {
-		if match[0] > 0 {
-			parts, start = append(parts, text[start:match[0]]), match[0]
-		}
-	}
-	return append(parts, text[start:])
-}
-
-// maxUnbrokenPart is the length up to which a part of a path moves to the next line as a whole. The
-// browser counts such a part as one line, so a long one would defeat the limit on a cell's lines.
-const maxUnbrokenPart = 32
-
 // figurePattern matches a number with the words that belong to it.
 var figurePattern = regexp.MustCompile(`[\d.]+ (µs|ms|s|min|h|d)\b( \d+ (s|min|h)\b)?|\d+ of \d+|(term|quorum) \d+`)
 
 // sentence renders the dashboard's own text so that no line breaks inside a figure.
 func sentence(text string) templ.Component {
 	return templ.Raw(figurePattern.ReplaceAllString(templ.EscapeString(text), `<span class="nowrap">$0</span>`))
-}
-
-// isBlankGraphic reports whether r renders as nothing or as unusual whitespace, although Unicode
-// classes it as graphic.
-func isBlankGraphic(r rune) bool {
-	return r != ' ' && (unicode.Is(unicode.Z, r) || unicode.Is(unicode.Other_Default_Ignorable_Code_Point, r) || unicode.Is(unicode.Variation_Selector, r))
 }
 
 func formatToken(t locks.Token) string { return strconv.FormatUint(uint64(t), 10) }

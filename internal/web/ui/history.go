@@ -26,6 +26,7 @@ type historyPage struct {
 	List     historyList
 
 	UnknownOwner *unknownOwner
+	WiderSearch  *widerSearch
 }
 
 // historyList is one page of history records.
@@ -75,6 +76,7 @@ func (u *UI) serveHistory(w http.ResponseWriter, r *http.Request) {
 		}
 		if len(p.List.Rows) == 0 {
 			p.UnknownOwner = u.newViewer(r).checkOwner(q.Owner)
+			p.WiderSearch = newWiderSearch(orDefault(q.Key, q.Prefix))
 		}
 	}
 	writePage(w, r, status, historyView(p))
@@ -134,7 +136,7 @@ func newHistoryRow(r *history.Record, isOperator bool) historyRow {
 		SlotNumbers: r.SlotNumbers(), ID: rowID(isOperator, r.Key, r.Cursor.UnixNano()),
 	}
 	if r.Token != 0 {
-		row.Granted = r.Granted().UTC().Format(time.DateTime)
+		row.Granted = newDisplayTime(r.Granted()).Full
 		row.HeldFor = formatDuration(r.Held)
 		row.Token = "hidden"
 		if isOperator {

@@ -73,8 +73,7 @@ func TestWithoutJavaScript(t *testing.T) {
 	b.MustShow("worker-12", "Waiters: 12")
 }
 
-// An open page shows changes on the node, but does not reorder rows until the user asks, or update
-// while paused.
+// An open page shows changes on the node, except while it is paused.
 func TestLiveUpdates(t *testing.T) {
 	s := newFixture(t, nil)
 	s.hold("b", time.Minute)
@@ -83,19 +82,14 @@ func TestLiveUpdates(t *testing.T) {
 	b.Visit("/ui/locks")
 	b.WaitUntil(jsPageReady)
 	s.hold("a", time.Minute)
-	b.WaitUntil("document.querySelector('.moved button')")
-	if first := evalJS[string](b, "document.querySelector('tbody th').innerText"); first != "b" {
-		t.Errorf("the list jumped: its first row is %q", first)
-	}
-	b.MustShow("3 · as of")
-	b.Run(browsertest.Click(".moved button"))
 	b.WaitUntil("document.querySelector('tbody th').innerText === 'a'")
+	b.MustShow("3 · as of")
 
 	b.Visit("/ui/clients")
 	b.WaitUntil(jsPageReady)
 	third := s.node.Open(locks.Origin{Owner: "third"}, tokenSink{})
 	b.WaitUntil("document.querySelector('main').innerText.includes('3 open sessions')")
-	b.MustShow("build-7.example/412", "cron@db-2", "Rows were added, removed or reordered")
+	b.MustShow("build-7.example/412", "cron@db-2", "third")
 	third.Close()
 
 	b.Visit("/ui/lock?key=c")

@@ -32,7 +32,8 @@ type keyPage struct {
 	Events      []eventRow
 	Timeline    timeline
 	History     historyList
-	CanAct      bool // the viewer may force-release holders and remove waiters
+	WiderSearch *widerSearch // if the node knows nothing of this key
+	CanAct      bool         // the viewer may force-release holders and remove waiters
 
 	MoreHolders, MoreWaiters int // how many the tables omit
 }
@@ -98,6 +99,9 @@ func (u *UI) serveKey(w http.ResponseWriter, r *http.Request) {
 	}
 	p.Flash = flashFromQuery(r.URL.Query(), key)
 	p.History = viewer.findHistory(history.Query{Key: key, Limit: maxRecentRecords}, url.Values{"key": {key}})
+	if v.HoldersTotal+v.WaitersTotal+len(p.History.Rows) == 0 {
+		p.WiderSearch = newWiderSearch(key)
+	}
 	p.Timeline = newTimeline(append(currentRecords(&v, now, u.cfg.Node.WallTime(now), u.cfg.Node.HistoryTime), p.History.records...))
 	p.Events = eventRows(viewer.recentEvents(EventFilter{Key: key}, maxKeyEvents), p.now)
 	writePage(w, r, http.StatusOK, keyView(p))

@@ -32,6 +32,8 @@ type keysPage struct {
 	Sizes           []navLink
 	AsOf            displayTime
 	UnknownOwner    *unknownOwner
+	WiderSearch     *widerSearch
+	FirstStep       *firstStep
 }
 
 // keysFilter holds the values of the filter form.
@@ -161,9 +163,12 @@ func (u *UI) serveKeys(w http.ResponseWriter, r *http.Request) {
 	}
 	if found.Total == 0 {
 		page.UnknownOwner = viewer.checkOwner(page.Filter.Owner)
+		page.WiderSearch = q.widen(page.Filter.Text)
 	}
 	if page.Filter.Active {
 		page.UnfilteredTotal = formatInt(viewer.countKeys().keys)
+	} else {
+		page.FirstStep = u.newFirstStep(r)
 	}
 	page.AsOf = newDisplayTime(u.cfg.Node.WallTime(rows.At))
 	page.layout = u.newLayout(r, "locks", "Keys")

@@ -117,8 +117,7 @@ func TestLiveRowsEqualAFreshLoad(t *testing.T) {
 	}
 }
 
-// The focus stays in its row when a ranking is reordered or events are added, and on the button
-// that offers new rows.
+// The focus stays in its row when a ranking is reordered or events are added.
 func TestFocusSurvivesUpdates(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
@@ -144,12 +143,6 @@ func TestFocusSurvivesUpdates(t *testing.T) {
 	b.Visit("/ui/events")
 	s.hold("first", time.Millisecond)
 	expectFocusKept(".events .key a", func() { s.hold("second", time.Millisecond) }, `document.querySelector(".events .key a").innerText === "second"`)
-
-	b.Visit("/ui/locks")
-	s.hold("d", time.Hour)
-	expectFocusKept(".moved button", func() { s.hold("e", time.Hour) }, `document.querySelector("main").innerText.includes("5 · as of")`)
-	b.Run(browsertest.Press("\r"))
-	b.WaitUntil(`document.querySelectorAll("tbody tr").length === 5`)
 }
 
 // Anyone can compute an operator's row IDs from a guessed token, so no page may give them to a reader.
@@ -185,10 +178,6 @@ func TestReaderGetsNoOperatorRowID(t *testing.T) {
 func TestLinksKeepTheirTargets(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
-	release := func(key string) {
-		v, _, _ := s.node.View([]byte(key), 1, 0)
-		s.holderSession.Do([]locks.Command{{Op: locks.OpRelease, Key: []byte(key), Token: v.Holders[0].Token}})
-	}
 	for _, key := range []string{"first", "second"} {
 		s.hold(key, time.Hour)
 		s.addWaiters(key, 1, 0)
@@ -199,7 +188,7 @@ func TestLinksKeepTheirTargets(t *testing.T) {
 		b.Visit(c.path)
 		link := fmt.Sprintf("document.querySelector(%q)", c.link)
 		b.WaitUntil("(window.link = " + link + ")?.getAttribute('href').endsWith('first')")
-		release(c.key)
+		s.release(c.key)
 		b.WaitUntil(link + ".getAttribute('href').endsWith('second')")
 		if got := evalJS[string](b, "link.getAttribute('href')"); !strings.HasSuffix(got, "first") {
 			t.Errorf("%s: a link now leads to %s", c.path, got)

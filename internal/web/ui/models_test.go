@@ -42,6 +42,9 @@ func TestSplitInvisible(t *testing.T) {
 	for text, want := range map[string]string{
 		"plain/key 1":       "plain/key 1",
 		"ключ/钥匙/🔑":         "ключ/钥匙/🔑",
+		" a b  c ":          "[␣]a b[␣␣]c[␣]",
+		" ":                 "[␣]",
+		"a\u2800":           "a[U+2800]",
 		"a\u202eb":          "a[U+202E]b",
 		"\u200b":            "[U+200B]",
 		"a\u00a0b":          "a[U+00A0]b",
@@ -52,6 +55,8 @@ func TestSplitInvisible(t *testing.T) {
 		for _, r := range splitInvisible(text) {
 			if r.IsCodePoint {
 				fmt.Fprintf(&got, "[%s]", r.Text)
+			} else if r.IsSpaces {
+				fmt.Fprintf(&got, "[%s]", r.spaceMarks())
 			} else {
 				got.WriteString(r.Text)
 			}
@@ -137,7 +142,7 @@ func TestCharts(t *testing.T) {
 	if c[0].Lines[0].Path != "M300 40L600 76" || c[0].MaxLabel != "50/s" {
 		t.Errorf("under %s it draws %s", c[0].MaxLabel, c[0].Lines[0].Path)
 	}
-	if len(c[0].Marks) != 1 || c[0].Marks[0] != (roleChangeMark{"300", "active at 16:00:01"}) {
+	if len(c[0].Marks) != 1 || c[0].Marks[0] != (roleChangeMark{"300", "active at 16:00:01 UTC"}) {
 		t.Errorf("it marks %v", c[0].Marks)
 	}
 }

@@ -15,6 +15,7 @@ import (
 // overviewPage is the view model of the start page, which summarizes the cluster's health.
 type overviewPage struct {
 	layout
+	FirstStep    *firstStep
 	Tiles        []tile
 	Nodes        []nodeRow
 	PinnedActive string // the active node's name if failback is suspended; otherwise ""
@@ -81,7 +82,7 @@ func (u *UI) serveOverview(w http.ResponseWriter, r *http.Request) {
 	if u.cfg.Samples != nil {
 		samples = u.cfg.Samples()
 	}
-	p := overviewPage{layout: u.newLayout(r, "overview", "Overview")}
+	p := overviewPage{layout: u.newLayout(r, "overview", "Overview"), FirstStep: u.newFirstStep(r)}
 	p.Tiles = append(keyTiles(viewer.countKeys(), top), activityTiles(&st, n.Clients(), samples, p.KeyPrefixes != "")...)
 	p.Tiles = append(p.Tiles, modeTile(st.Quorum, u.cfg.Replication))
 	at := u.cfg.Active()

@@ -5,7 +5,9 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -137,5 +139,21 @@ func (b browserTab) saveScreenshot(name string) {
 	}
 	if err != nil {
 		b.T.Fatal(err)
+	}
+}
+
+func TestEveryTimeOfDayNamesItsZone(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, withFakeData)
+	s.populate()
+	s.addHistory("nightly/report")
+	timeOfDay := regexp.MustCompile(`\d\d:\d\d:\d\d.{0,4}`)
+	for _, page := range allPages(s) {
+		_, body := doRequest(t, s, "GET", page.path, nil)
+		for _, text := range timeOfDay.FindAllString(body, -1) {
+			if zone := text[len("15:04:05"):]; zone != " UTC" && !strings.HasPrefix(zone, `Z"`) { // the latter in a datetime attribute
+				t.Errorf("%s has %q", page.name, text)
+			}
+		}
 	}
 }

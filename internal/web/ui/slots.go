@@ -62,7 +62,11 @@ func (r slotRun) tooltip() string {
 	}
 	text := r.label() + ": "
 	for _, segment := range splitInvisible(orDefault(r.Owner, "(no label)")) {
-		text += segment.Text
+		if segment.IsSpaces {
+			text += segment.spaceMarks()
+		} else {
+			text += segment.Text
+		}
 	}
 	return text
 }

@@ -43,4 +43,3 @@ func TestStandbySaysOnlyWhatItKnows(t *testing.T) {
 		}
 	}
 }
-
