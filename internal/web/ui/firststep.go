@@ -19,12 +19,19 @@ type firstStep struct {
 
 const authTokenPlaceholder = "YOUR_AUTH_TOKEN"
 
-// newFirstStep returns nil once a lock has been taken.
+// newFirstStep returns nil once a lock has been taken, or if no address is known at which to take one.
 func (u *UI) newFirstStep(r *http.Request) *firstStep {
 	if !u.isUnused() {
 		return nil
 	}
-	address := u.addressForShell(r)
+	address := u.ownAddress(r)
+	if !u.servesOrForwards(r) { // holdfast run does not follow a standby from one URL to another
+		address = u.cfg.ActiveURL(r)
+	}
+	if address == "" {
+		return nil
+	}
+	address += basepath.Of(r.Context())
 	step := &firstStep{NeedsAuthToken: u.cfg.Caller(r) != nil, UsesTLS: strings.HasPrefix(address, "https:")}
 	curl, run := "curl -L", "holdfast run"
 	if step.NeedsAuthToken {
@@ -50,21 +57,21 @@ func (u *UI) isUnused() bool {
 // plainHost matches a host name or an IP address, with an optional port.
 var plainHost = regexp.MustCompile(`^(\w[\w.-]*|\[[0-9A-Fa-f:.]+\])(:\d{1,5})?$`)
 
-// addressForShell returns the URL at which r's browser reached this node or, if the Host header is not
+// ownAddress returns the URL at which r's browser reached this node or, if the Host header is not
 // a plain address, the one that the node advertises. Any proxy may say that the scheme is https,
 // because that affects only its own client's page.
-func (u *UI) addressForShell(r *http.Request) string {
+func (u *UI) ownAddress(r *http.Request) string {
 	scheme := "http://"
 	if r.TLS != nil || strings.EqualFold(r.Header.Get("X-Forwarded-Proto"), "https") {
 		scheme = "https://"
 	}
-	address := scheme + "localhost:7621"
 	if plainHost.MatchString(r.Host) {
-		address = scheme + r.Host
-	} else if advertised := u.cfg.Node.Status().HTTP; len(advertised) > 0 {
-		address = advertised[0]
+		return scheme + r.Host
 	}
-	return address + basepath.Of(r.Context())
+	if advertised := u.cfg.Node.Status().HTTP; len(advertised) > 0 {
+		return advertised[0]
+	}
+	return ""
 }
 
 // shellQuote returns text as one word for a POSIX shell.

@@ -88,3 +88,11 @@ func TestFirstStepCommands(t *testing.T) {
 		}
 	}
 }
+
+func TestFirstStepOfAStandbyNamesTheActiveNode(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, func(c *web.Config) { asStandby(c); c.UI.ActiveURL = otherNodeURL })
+	if text := html.UnescapeString(s.textOf(t, "/")); !strings.Contains(text, "--addr 'http://10.0.0.2:7621'") {
+		t.Error(text)
+	}
+}

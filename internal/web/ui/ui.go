@@ -163,7 +163,12 @@ func IsAction(path string) bool { return path == "/ui/force" || path == "/ui/rem
 
 // canAct reports whether this node can serve or forward the actions of r's browser.
 func (u *UI) canAct(r *http.Request) bool {
-	return u.cfg.Mode == Full && (u.cfg.Active().Here || (u.cfg.ForwardsActions != nil && u.cfg.ForwardsActions(r)))
+	return u.cfg.Mode == Full && u.servesOrForwards(r)
+}
+
+// servesOrForwards reports whether this node is active, or passes the requests of r's client on.
+func (u *UI) servesOrForwards(r *http.Request) bool {
+	return u.cfg.Active().Here || (u.cfg.ForwardsActions != nil && u.cfg.ForwardsActions(r))
 }
 
 // Routes registers the pages on r, which must already authenticate requests.
