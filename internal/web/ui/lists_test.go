@@ -72,6 +72,8 @@ func TestListInUseKeepsStill(t *testing.T) {
 			s.release("c/1")
 			taller := &locks.Origin{Owner: strings.Repeat("wide ", 40), Value: "v"}
 			s.holderSession.Do([]locks.Command{{Op: locks.OpAcquire, Key: []byte("c/1"), Origin: taller}})
+			s.release("d")
+			s.acquireAs(strings.Repeat("w", 24), "d", 1, 0) // widens a column
 			s.addWaiters("d", 7, 0)
 			b.WaitUntil(jsIsHeld + ` && document.querySelector("tbody tr:last-child").cells[6].innerText === "7"`)
 			if after := evalJS[string](b, jsListLayout); after != before {

@@ -62,7 +62,7 @@ func TestSearchWithoutAMatchOffersAWiderOne(t *testing.T) {
 		"/ui/locks?q=production": "deploy/production", "/ui/locks?q=+deploy/production%C2%A0": "deploy/production", "/ui/locks?q=*production+": "deploy/production",
 		"/ui/locks?prefix=production": "deploy/production", "/ui/lock?key=production": "deploy/production",
 		"/ui/history?prefix=production": "deploy/production",
-		"/ui/locks?q=a*b": "x/a*b x/axb", "/ui/lock?key=a*b": "x/a*b",
+		"/ui/locks?q=a*b":               "x/a*b x/axb", "/ui/lock?key=a*b": "x/a*b",
 		"/ui/locks?q=deploy": "no offer", "/ui/locks?q=*staging": "no offer", "/ui/locks?owner=nobody": "no offer", "/ui/lock?key=x/axb": "no offer",
 	} {
 		got := "no offer"
