@@ -97,8 +97,8 @@ func serve(ctx context.Context, s *config.Settings, stderr io.Writer) int {
 		log.Error("cannot start", "err", err)
 		return exitFailed
 	}
-	if s.Raft() && os.Getenv("GOGC") == "" {
-		defer runInBackground(adjustGCLoop)() // not earlier, because reading the log makes much garbage on a small heap
+	if os.Getenv("GOGC") == "" { // not earlier, because reading the Raft log makes much garbage on a small heap
+		defer runInBackground(func(ctx context.Context) { adjustGCLoop(ctx, s.Raft()) })()
 	}
 	d.Start()
 	defer runInBackground(func(ctx context.Context) { releaseMemoryLoop(ctx, d.Node()) })()

@@ -89,7 +89,7 @@ func forwardedFrom(r *http.Request) (remote string, forwarded bool) {
 // and stores the client address of a valid one in its context.
 func (s *Server) checkForwardSignature(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		signatures := r.Header.Values(forwardedHeader)
+		signatures := r.Header[forwardedHeader]
 		if len(signatures) == 0 {
 			next.ServeHTTP(w, r)
 			return

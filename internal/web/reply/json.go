@@ -45,7 +45,11 @@ func (s Seconds) MarshalJSON() ([]byte, error) { return s.appendTo(nil), nil }
 func (s Seconds) String() string { return string(s.appendTo(nil)) }
 
 func (s Seconds) appendTo(dst []byte) []byte {
-	return strconv.AppendFloat(dst, float64(max(time.Duration(s), 0).Milliseconds())/1000, 'f', -1, 64)
+	ms := max(time.Duration(s), 0).Milliseconds()
+	if ms%1000 == 0 { // the usual case, and much cheaper
+		return strconv.AppendInt(dst, ms/1000, 10)
+	}
+	return strconv.AppendFloat(dst, float64(ms)/1000, 'f', -1, 64)
 }
 
 // Ticket is a ticket shown as 32 lower-case hex digits.
