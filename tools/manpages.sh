@@ -10,7 +10,7 @@ page() {
     name=$(IFS=-; echo "${*:2}")
     {
         printf '.TH %s 1 "" Holdfast "Holdfast Manual"\n.SH NAME\n%s \\- %s\n.SH DESCRIPTION\n.nf\n' "${name^^}" "$name" "$1"
-        "${@:2}" --help | sed -E "s/\\\\/\\\\e/g; s/-/\\\\-/g; s/'/\\\\(aq/g; s/^\\./\\\\\\&./; s/^([A-Z][A-Za-z ]{1,20}):\$/.SH \\U\\1\\E\\n.nf/"
+        "${@:2}" --help | sed -E "s/\\\\/\\\\e/g; s/-/\\\\-/g; s/'/\\\\(aq/g; s/^\\./\\\\\\&./; s/^([A-Z][A-Za-z, ]{1,30}):\$/.SH \\U\\1\\E\\n.nf/"
         printf '.SH SEE ALSO\nholdfast(1), holdfastd(1), /usr/share/doc/holdfast/docs\n'
     } | gzip -n9 >"$out/man/$name.1.gz"
 }

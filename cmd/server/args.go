@@ -14,31 +14,6 @@ import (
 	"holdfast/internal/parse"
 )
 
-const usageFormat = `holdfastd runs one Holdfast node.
-
-Usage:
-  holdfastd [flags]                  Start the node
-  holdfastd [flags] --check-config   Print the effective configuration, and what a start would report
-  holdfastd [flags] healthcheck      Exit with 0 if the local node is ready, otherwise with 1
-  holdfastd init --config FILE       Create FILE with a random cluster secret, unless it exists
-  holdfastd check-env --config FILE  Exit with 2 if systemd's EnvironmentFile= would drop a line of FILE
-  holdfastd test-server              Run a node for a client's test helper; see docs/reference/testing.md
-  holdfastd --version                Print the version
-  holdfastd --help                   Print this help
-
-Every setting is also an environment variable: --data-dir is HOLDFAST_DATA_DIR. Flags override the
-environment, which overrides --config. None is required. See docs/reference/configuration.md.
-
-Flags:
-%s
-` + systemHelp + `
-
-Exit codes:
-  0   Graceful shutdown
-  1   Startup or shutdown failed
-  2   Invalid configuration or command line
-`
-
 func versionLine() string {
 	return fmt.Sprintf("holdfastd %s (%s, %s/%s)", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
@@ -46,25 +21,8 @@ func versionLine() string {
 func settingFlags(sources *config.Sources) *pflag.FlagSet {
 	fs := pflag.NewFlagSet("holdfastd", pflag.ContinueOnError)
 	fs.SetOutput(io.Discard)
-	fs.SortFlags = false
 	sources.AddFlags(fs)
 	return fs
-}
-
-func helpText() string {
-	var flags strings.Builder
-	settingFlags(&config.Sources{}).VisitAll(func(f *pflag.Flag) {
-		value := " " + f.Value.Type()
-		if f.NoOptDefVal != "" {
-			value = "[=false]"
-		}
-		fmt.Fprintf(&flags, "  --%s%s\n        %s", f.Name, value, f.Usage)
-		if f.DefValue != "" {
-			fmt.Fprintf(&flags, " (default %s)", f.DefValue)
-		}
-		flags.WriteByte('\n')
-	})
-	return fmt.Sprintf(usageFormat, &flags)
 }
 
 // parseArgs returns the command: "serve", "check-config", "healthcheck", "init", "check-env", "test-server", "version" or "help".

@@ -18,18 +18,6 @@ const (
 	endMarker   = `<!-- End of generated tables. -->`
 )
 
-// settingGroups are the sections of the page. Each setting is in exactly one, named without HOLDFAST_.
-var settingGroups = []struct{ heading, names string }{
-	{"The ten that matter most", "NATIVE_ADDR HTTP_ADDR NODE PEERS CLUSTER_MODE CLUSTER_SECRET DATA_DIR JOURNAL TOKENS_FILE MAX_LEASE"},
-	{"TLS and access", "TLS_CERT TLS_KEY TLS_CA TLS_CLIENT_CA AUTH_TOKEN AUTO_RELOAD OWNER_ONLY ALLOWED_HOSTS TRUSTED_ORIGINS"},
-	{"Leases and waits", "DEFAULT_LEASE REATTACH_GRACE HTTP_MAX_WAIT KEEPALIVE"},
-	{"Proxies and NAT", "ADVERTISE_NATIVE ADVERTISE_HTTP HTTP_STANDBY NATIVE_STANDBY TRUSTED_PROXIES BASE_PATH"},
-	{"Failover, shutdown and upgrade", "SUSPICION HEARTBEAT REPLICATION START_GRACE PREEMPT TAKEBACK_DELAY STOP_TIMEOUT DRAIN_DELAY MAX_CLUSTER_VERSION"},
-	{"Logs, history and dashboard", "LOG_LEVEL LOG_FORMAT AUDIT_PREFIXES HISTORY_BYTES LONG_WAIT_PREFIXES UI"},
-	{"Limits", `MAX_KEYS MAX_KEY_BYTES MAX_HOLDERS MAX_OWNER_BYTES MAX_WAITERS MAX_WAITERS_PER_KEY MAX_CONNECTIONS MAX_BUFFER_BYTES
-		MAX_CONNECTIONS_PER_ADDRESS MAX_REQUESTS_PER_ADDRESS WS_MESSAGE_RATE MAX_PENDING OUTPUT_LIMIT`},
-}
-
 // TestConfigurationPage checks that docs/reference/configuration.md matches Config. With -rewrite it
 // regenerates the page.
 func TestConfigurationPage(t *testing.T) {

@@ -57,18 +57,22 @@ func (src *Sources) AddFlags(fs *pflag.FlagSet) {
 }
 
 func (src *Sources) addFlag(fs *pflag.FlagSet, variable, kind, desc string) *pflag.Flag {
-	name := strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(variable, envPrefix+"_"), "_", "-"))
 	f := fs.VarPF(flagValue{kind, func(text string) error {
 		if earlier := src.flags[variable]; kind == "list" && earlier != "" {
 			text = earlier + "," + text
 		}
 		src.flags[variable] = text
 		return nil
-	}}, name, "", desc)
+	}}, flagForVariable(variable), "", desc)
 	if kind == "bool" {
 		f.NoOptDefVal = "true"
 	}
 	return f
+}
+
+// flagForVariable returns the flag for a variable: data-dir for HOLDFAST_DATA_DIR.
+func flagForVariable(variable string) string {
+	return strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(variable, envPrefix+"_"), "_", "-"))
 }
 
 // flagType returns the name of the value's type, as --help shows it.
