@@ -19,10 +19,11 @@ import (
 
 // exampleRefusals has the problem that an example gets from an unused single node. No example can
 // know a fencing token or a ticket, and one that set a ticket would give all its readers one grant.
+// None names a real node, or trying it would switch a cluster over or remove a member.
 var exampleRefusals = map[string]string{
 	"release": reply.NotHolder, "extend": reply.NotHolder, "forceRelease": reply.HolderChanged,
 	"cancel": reply.NoSuchTicket, "removeWaiter": reply.NoSuchTicket,
-	"handoff": reply.NotSynced, "removeMember": reply.NotRemovable,
+	"handoff": reply.BadRequest, "removeMember": reply.NotRemovable,
 }
 
 // Every request body has an example that a node accepts.
