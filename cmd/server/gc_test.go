@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -70,4 +71,38 @@ func TestGCPercentOfANewNode(t *testing.T) {
 			return pattern.FindStringSubmatch(text)[1] == strconv.Itoa(want)
 		})
 	}
+}
+
+// A Raft node gets the Raft tuning, which shows under a small memory limit.
+func TestGCPercentOfARaftNode(t *testing.T) {
+	t.Parallel()
+	cluster := harness.NewCluster(t, 3, "HOLDFAST_CLUSTER_MODE=raft", "GOGC=", "GOMEMLIMIT=16MiB", "HOLDFAST_DATA_DIR="+t.TempDir())
+	node := harness.StartServer(t, harness.Holdfastd, cluster.Settings(cluster.Nodes[0])...)
+	harness.Poll(t, "GOGC of 50", func() bool {
+		_, text := httpRequest(t, "GET", "http://"+node.HTTPAddr+"/metrics")
+		return strings.Contains(text, "\ngo_gc_gogc_percent 50\n")
+	})
+}
+
+// Go scales stacks by GOGC too, so many idle connections must end the allowance for a small heap.
+func TestGCPercentCountsStacks(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(100))
+	synctest.Test(t, func(t *testing.T) {
+		done := make(chan struct{})
+		defer close(done)
+		for range 1000 {
+			go func() {
+				var frame [20 << 10]byte
+				<-done
+				runtime.KeepAlive(&frame)
+			}()
+		}
+		synctest.Wait()
+		runtime.GC()
+		defer runInBackground(func(ctx context.Context) { adjustGCLoop(ctx, false) })()
+		synctest.Wait()
+		if got := readRuntimeMetric("/gc/gogc:percent"); got != defaultGCPercent {
+			t.Errorf("GOGC is %d with 20 MB of stacks", got)
+		}
+	})
 }

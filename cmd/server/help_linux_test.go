@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"holdfast/internal/config"
 	"holdfast/internal/test/harness"
 )
 
@@ -48,6 +49,20 @@ func TestHelpExamples(t *testing.T) {
 		}
 		for range nodeCounts[i] {
 			shell.Log.Next(t, "a node to stop", func(l harness.Line) bool { return strings.Contains(l.Text, "msg=stopped") })
+		}
+	}
+}
+
+func TestManPageHasASectionForEachGroup(t *testing.T) {
+	t.Parallel()
+	const script = `ln -s "$2" "$1/holdfastd" && ln -s /bin/true "$1/holdfast" && ../../tools/manpages.sh "$1" "$1" && zcat "$1/man/holdfastd.1.gz"`
+	page, err := exec.Command("sh", "-c", script, "sh", t.TempDir(), harness.Holdfastd.Path()).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, page)
+	}
+	for _, group := range config.FlagGroups() {
+		if !strings.Contains(string(page), "\n.SH "+strings.ToUpper(group.Heading)+"\n") {
+			t.Errorf("%q is not a section", group.Heading)
 		}
 	}
 }
