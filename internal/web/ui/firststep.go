@@ -1,9 +1,11 @@
 package ui
 
 import (
+	"fmt"
 	"net/http"
 	"regexp"
 	"strings"
+	"time"
 
 	"holdfast/internal/history"
 	"holdfast/internal/locks"
@@ -13,6 +15,7 @@ import (
 // firstStep is the hint that an unused node shows: two commands that take a lock.
 type firstStep struct {
 	Curl, Run      string
+	Lease          string // of the curl line
 	NeedsAuthToken bool
 	UsesTLS        bool
 }
@@ -38,7 +41,9 @@ func (u *UI) newFirstStep(r *http.Request) *firstStep {
 		curl += " -H " + shellQuote("X-Holdfast-Auth: "+authTokenPlaceholder) // unlike Authorization, it survives a redirect
 		run = "HOLDFAST_AUTH_TOKEN=" + authTokenPlaceholder + " " + run
 	}
-	step.Curl = curl + " -X POST " + shellQuote(address+"/v1/acquire?key=first-lock&owner=me&lease=60&wait=5")
+	lease := min(time.Minute, u.cfg.Node.Status().MaxLease)
+	step.Lease = formatDuration(lease)
+	step.Curl = curl + " -X POST " + shellQuote(fmt.Sprintf("%s/v1/acquire?key=first-lock&owner=me&lease=%g&wait=5", address, lease.Seconds()))
 	step.Run = run + " first-job --addr " + shellQuote(address) + " -- sleep 30"
 	return step
 }

@@ -13,6 +13,7 @@ import (
 
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
+	"holdfast/internal/node"
 	"holdfast/internal/test/harness"
 	"holdfast/internal/web"
 )
@@ -93,6 +94,21 @@ func TestFirstStepOfAStandbyNamesTheActiveNode(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, func(c *web.Config) { asStandby(c); c.UI.ActiveURL = otherNodeURL })
 	if text := html.UnescapeString(s.textOf(t, "/")); !strings.Contains(text, "--addr 'http://10.0.0.2:7621'") {
+		t.Error(text)
+	}
+}
+
+func TestFirstStepRespectsTheMaximumLease(t *testing.T) {
+	t.Parallel()
+	table := locks.DefaultConfig()
+	table.MaxLease = 45 * time.Second
+	n, err := node.New(node.Config{Name: "n1", Table: table})
+	if err != nil {
+		t.Fatal(err)
+	}
+	go n.Run(t.Context())
+	s := newFixture(t, func(c *web.Config) { c.Node = n })
+	if text := html.UnescapeString(s.textOf(t, "/")); !strings.Contains(text, "&lease=45&") {
 		t.Error(text)
 	}
 }

@@ -86,7 +86,7 @@ func TestGolden(t *testing.T) {
 			{Rank: 2, Name: "n3", Alive: true, Role: node.Standby, Synced: true, Version: "v0.1.0"},
 		}, &node.Quorum{Members: []node.RaftMember{
 			{Name: "n1", Voter: true, Alive: true}, {Name: "n2", Voter: true, Alive: true}, {Name: "n3", Voter: true, Alive: true}, {Name: "n4"},
-		}}, node.ActiveNode{}, testNow, false)),
+		}}, node.ActiveNode{Here: true}, testNow, false)),
 		"take-back": failbackSuspendedNote("n2", "n1"),
 		"standout":  topListView(topList{"Held longest", "", []topListRow{{Key: hostileText, Owner: hostileText, Value: "3 s"}}, "/ui/locks", "held by"}),
 		"key-row": keyRowView(newKeyRow(&locks.Row{

@@ -415,7 +415,7 @@ func recordTable(l historyList) templ.Component {
 		}
 		ctx = templ.InitializeContext(ctx)
 		ctx = templ.ClearChildren(ctx)
-		templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 31, "<div class=\"scroll\" tabindex=\"0\" role=\"region\" aria-label=\"History records\"><table class=\"records\"><caption class=\"unseen\">Holds and waits, newest first</caption> <thead><tr><th scope=\"col\">Ended</th>")
+		templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 31, "<div class=\"scroll\" tabindex=\"0\" role=\"region\" aria-label=\"History records\" data-list=\"records\"><table class=\"records\"><caption class=\"unseen\">Holds and waits, newest first</caption> <thead><tr><th scope=\"col\">Ended</th>")
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}

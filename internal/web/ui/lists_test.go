@@ -106,7 +106,7 @@ func TestQueueKeepsStillUnderThePointer(t *testing.T) {
 	s.release("k")
 	isStandby.Store(true) // adds a banner
 	b.awaitRefresh()
-	if after := evalJS[string](b, jsListLayout); after != before || !evalJS[bool](b, jsIsHeld) {
+	if after := evalJS[string](b, jsListLayout); !strings.HasPrefix(after, before) || !evalJS[bool](b, jsIsHeld) { // the history appears below
 		t.Errorf("the queue moved from\n%s to\n%s", before, after)
 	}
 	b.Run(browsertest.MoveMouse(0, 0))

@@ -172,10 +172,11 @@ func summarizeTransports(clients []node.Client) string {
 func nodeRows(members []node.Member, q *node.Quorum, at node.ActiveNode, now time.Time, frozen bool) []nodeRow {
 	var all []nodeRow
 	for _, m := range members {
-		if !at.Here { // only the active node measures it
-			m.Behind = 0
+		row := newNodeRow(&m, now, frozen && m.Self)
+		if !at.Here && m.Synced { // only the active node measures the lag
+			row.Lag, row.LagTime = "–", ""
 		}
-		all = append(all, newNodeRow(&m, now, frozen && m.Self))
+		all = append(all, row)
 	}
 	cluster := observeCluster(members, q, at)
 	for _, name := range cluster.Unlisted() {

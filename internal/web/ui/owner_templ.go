@@ -211,7 +211,7 @@ func ownerSections(p ownerPage) templ.Component {
 				return templ_7745c5c3_Err
 			}
 		} else {
-			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 14, "<ol class=\"chain\">")
+			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 14, "<ol class=\"chain\" data-list=\"chain\">")
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
@@ -660,7 +660,7 @@ func holdsTable(rows []holdRow) templ.Component {
 		}
 		ctx = templ.InitializeContext(ctx)
 		ctx = templ.ClearChildren(ctx)
-		templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 57, "<div class=\"scroll\" tabindex=\"0\" role=\"region\" aria-label=\"Locks of this owner\"><table><caption class=\"unseen\">Locks of this owner</caption> <thead><tr><th scope=\"col\">Key</th><th scope=\"col\">Client</th><th scope=\"col\" class=\"extra\">Address</th><th scope=\"col\" class=\"right extra\">Held for</th><th scope=\"col\" class=\"right extra\">Lease left</th><th scope=\"col\" class=\"right\">Waiters</th></tr></thead> <tbody>")
+		templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 57, "<div class=\"scroll\" tabindex=\"0\" role=\"region\" aria-label=\"Locks of this owner\" data-list=\"holds\"><table><caption class=\"unseen\">Locks of this owner</caption> <thead><tr><th scope=\"col\">Key</th><th scope=\"col\">Client</th><th scope=\"col\" class=\"extra\">Address</th><th scope=\"col\" class=\"right extra\">Held for</th><th scope=\"col\" class=\"right extra\">Lease left</th><th scope=\"col\" class=\"right\">Waiters</th></tr></thead> <tbody>")
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}

@@ -43,3 +43,11 @@ func TestStandbySaysOnlyWhatItKnows(t *testing.T) {
 		}
 	}
 }
+
+func TestStandbyDoesNotCallALaggingNodeInSync(t *testing.T) {
+	t.Parallel()
+	_, page := doRequest(t, newFixture(t, asStandby), "GET", "/", nil)
+	if _, nodes, _ := strings.Cut(page, `<table class="nodes">`); nodes == "" || strings.Contains(nodes, "in sync") {
+		t.Error(nodes)
+	}
+}
