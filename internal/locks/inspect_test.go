@@ -32,6 +32,10 @@ func TestLiveness(t *testing.T) {
 	c.StepDown(&c.fx)
 	c.do(Command{Op: OpDetach, Session: clientSession(1)}) // the client moves to the new active node
 	expect(Liveness{Extended: c.now, Connection: NoConnection})
+
+	c.Activate(c.now, 0, &c.fx)
+	c.expectCode(Extended, Command{Op: OpExtend, Session: clientSession(0), Key: key, Token: token, Lease: time.Hour})
+	expect(Liveness{Extended: c.now, Connection: Disconnected}) // an active node knows again
 }
 
 func TestSnapshotKeepsWaitAndHoldTimes(t *testing.T) {

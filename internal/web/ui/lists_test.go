@@ -113,6 +113,20 @@ func TestQueueKeepsStillUnderThePointer(t *testing.T) {
 	b.WaitUntil(`document.getElementById("replica").innerText && document.querySelector("main").innerText.includes("Waiters: 2")`)
 }
 
+// After a tap, :hover stays on although no pointer is there.
+func TestHoverAfterATapHoldsNothing(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	s.hold("b", time.Hour)
+	b := openTab(t, s)
+	b.Visit("/ui/locks")
+	b.Run(browsertest.MoveMouse(b.centerOf("tbody tr")))
+	b.WaitUntil(`document.querySelector("tbody:hover")`)
+	evalJS[bool](b, `document.dispatchEvent(new PointerEvent("pointerdown", { pointerType: "touch" }))`)
+	s.hold("a", time.Hour)
+	b.WaitUntil(jsKeys + ` === "a b"`)
+}
+
 // A tap that was aimed at one waiter's action never reaches another's.
 func TestTapAfterAMoveIsIgnored(t *testing.T) {
 	t.Parallel()

@@ -1,18 +1,53 @@
 package ui_test
 
 import (
+	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"holdfast/internal/locks"
 	"holdfast/internal/node"
 	"holdfast/internal/web"
+	"holdfast/internal/web/ui"
 )
 
 // asStandby makes the dashboard believe that n2 is active.
 func asStandby(c *web.Config) {
 	c.UI.Active = func() node.ActiveNode { return node.ActiveNode{Name: "n2"} }
 	c.UI.Members = fakeMembers
+}
+
+// A standby may have missed the extensions of a hold that is older than its role.
+func TestStandbyCallsALeaseLowOnlyIfItKnows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC))) // tokens need a current clock
+		n, err := node.New(node.Config{Name: "n1", Table: locks.DefaultConfig()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		go n.Run(t.Context())
+		cfg := web.Config{Node: n, UI: ui.Config{Mode: ui.Full}}
+		asStandby(&cfg)
+		server, err := web.New(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := &fixture{node: n, handler: server.Handler(), holderSession: n.Open(locks.Origin{}, tokenSink{})}
+		s.hold("k", time.Hour)
+		time.Sleep(55 * time.Minute)
+		for _, want := range []bool{true, false} {
+			for _, path := range []string{"/ui/locks", "/ui/lock?key=k"} {
+				w := httptest.NewRecorder()
+				s.handler.ServeHTTP(w, httptest.NewRequest("GET", "http://localhost"+path, nil))
+				if strings.Contains(w.Body.String(), "bar alert") != want {
+					t.Errorf("%s: want a low lease: %v", path, want)
+				}
+			}
+			n.SetStopping() // a new role
+		}
+	})
 }
 
 // Each case is a statement of the active node that a standby must not make, and what it says instead.

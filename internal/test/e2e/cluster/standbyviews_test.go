@@ -44,3 +44,15 @@ func TestStandbysSayOnlyWhatTheyKnow(t *testing.T) {
 	restarted.awaitBody("/ui/lock?key=k", "last extension unknown")
 	active.awaitBody("/ui/lock?key=k", "no extension seen")
 }
+
+func TestStandbyWithoutHistoryDropsTheFirstStep(t *testing.T) {
+	t.Parallel()
+	s := startCluster(t, 2, "HOLDFAST_HISTORY_BYTES=0")
+	active, standby := s.nodes[0], s.nodes[1]
+	standby.awaitBody("/ui/locks", "Take your first lock")
+	active.newJob("holder").mustAcquire("k", longLease).Release(t.Context())
+	s.awaitReplicated(active)
+	if strings.Contains(standby.awaitBody("/ui/locks", "None that this node knows of."), "first lock") {
+		t.Error("the standby has the hint after a lock was taken and released")
+	}
+}
