@@ -44,7 +44,7 @@ function isInUse(list) {
 	const isPointedAt = !usesTouch() && list.matches(":hover");
 	const hasFocus = "focusHolds" in list.dataset && list.contains(document.activeElement);
 	const isSelected = !selection.isCollapsed && selection.containsNode(list, true);
-	return list.querySelector("tbody tr, li") !== null && (isPointedAt || hasFocus || isSelected);
+	return list.querySelector("tbody tr, li, figure") !== null && (isPointedAt || hasFocus || isSelected);
 }
 
 /**

@@ -120,8 +120,9 @@ func newKeyPage(v *locks.KeyView, now locks.Time, isOperator, canAct bool) keyPa
 	}
 	var activities explain.Activities
 	for i := range v.Holders {
-		activities[activityOf(&v.Holders[i], now)]++
-		p.Suspect = p.Suspect || seemsGone(&v.Holders[i], now)
+		activity := activityOf(&v.Holders[i], now)
+		activities[activity]++
+		p.Suspect = p.Suspect || activity == explain.Gone || activity == explain.Overdue
 	}
 	p.Activity = activities.Headline(v.HoldersTotal)
 	for i := range min(len(v.Holders), maxHolderRows) {

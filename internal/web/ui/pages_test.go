@@ -85,6 +85,10 @@ const jsHasNeedlessScrollbar = `[...document.querySelectorAll(".top nav, .scroll
 const jsHiddenWidth = `Math.round(Math.max(0, (document.querySelector(".top nav li:last-child a")?.getBoundingClientRect().right ?? 0) - innerWidth + 10,
 	...Array.from(document.querySelectorAll(".scroll"), (e) => e.scrollWidth - e.clientWidth)))`
 
+// jsLinksThatMove evaluates to the links to keys and owners in lists that lists.js does not hold still.
+const jsLinksThatMove = `[...document.querySelectorAll("[data-live=on] :is(tbody, li, .cycle) :is(a[href*='/ui/lock?'], a[href*='/ui/owner?'])")]
+	.filter((a) => !a.closest("[data-list]")).map((a) => a.textContent)`
+
 // TestPages opens every page in both themes, at desktop and phone widths. Each must load without
 // console errors, work with a screen reader, have enough contrast and fit the width.
 func TestPages(t *testing.T) {
@@ -101,6 +105,9 @@ func TestPages(t *testing.T) {
 			b.WaitUntil(`document.querySelector(".cycle") !== null`)
 		}
 		b.checkAccessibility(v.name)
+		if links := evalJS[[]string](b, jsLinksThatMove); len(links) > 0 {
+			t.Errorf("%s: these links can move under the pointer: %q", v.name, links)
+		}
 		for _, look := range []struct {
 			name, theme string
 			width       int64
@@ -115,7 +122,7 @@ func TestPages(t *testing.T) {
 			if wide := evalJS[int](b, "document.documentElement.scrollWidth"); wide > int(look.width) {
 				t.Errorf("%s, %s: %d pixels wide", v.name, look.name, wide)
 			}
-			if hidden := evalJS[int](b, jsHiddenWidth); slices.Contains([]string{"overview", "keys", "clients", "history", "owner-cycle"}, v.name) && hidden > 0 {
+			if hidden := evalJS[int](b, jsHiddenWidth); slices.Contains([]string{"overview", "keys", "clients", "history", "events", "owner-cycle"}, v.name) && hidden > 0 {
 				t.Errorf("%s, %s: %d pixels are out of sight", v.name, look.name, hidden)
 			}
 			if look.width > 1000 && evalJS[bool](b, jsHasNeedlessScrollbar) {

@@ -72,7 +72,7 @@ func DescribeLiveness(h *httpapi.Holder) string {
 	case *h.Connected:
 		return "connected, " + extended
 	case h.ExtendedAgo == nil:
-		return "no connection or extension, as is normal after 'holdfast acquire'"
+		return "no connection or extension, as is normal after 'holdfast acquire' but not during 'holdfast run'"
 	}
 	return "disconnected, " + extended
 }
