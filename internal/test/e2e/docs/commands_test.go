@@ -33,9 +33,13 @@ var testedElsewhere = map[string]string{
 	"helm upgrade holdfast deploy/helm/holdfast --reuse-values --set-string env.HOLDFAST_MAX_CLUSTER_VERSION=": "deploy/check, TestUpgradeRemovesASetting",
 	`printf '\nallow-git=root\n' >> .npmrc`:                                                                    "clients/js/test/tools/install.test.js",
 	"go build -o bin/holdfastd.exe ./cmd/server":                                                               "internal/test/e2e/windows, TestUnderWine",
-	"make demo":    "deploy/check, TestDemo",
-	"make image":   "deploy/check, TestImageWithoutConfiguration",
-	"make install": "deploy/check, TestInstall and TestSystemdUnit",
+	"apt install ./holdfast_NEW_amd64.deb &&":                                                                  "TestPlainRollingRestart",
+	"$ holdfast status":              "TestOnCallStatus",
+	"$ holdfast why report":          "TestOnCallWhy",
+	"$ holdfast history billing/run": "TestOnCallHistory",
+	"make demo":                      "deploy/check, TestDemo",
+	"make image":                     "deploy/check, TestImageWithoutConfiguration",
+	"make install":                   "deploy/check, TestInstall and TestSystemdUnit",
 	"install -d -o holdfast -g holdfast -m 700 /var/lib/holdfast": "deploy/check, TestInstall/systemd",
 	"systemctl stop holdfastd && rm -f /var/lib/holdfast/journal": "deploy/check, TestInstall/systemd",
 	"docker compose -f deploy/docker-compose.yml up -d --build":   "deploy/check, TestComposeNeedsNoEnvironment",
@@ -117,6 +121,8 @@ func pageScript(t *testing.T, page string) string {
 			continue
 		case b.language == "sh" || b.language == "bash":
 			fmt.Fprintf(&s, "echo '--- line %d' >&2\n%s", b.line, b.text)
+		case b.language == "console" && slices.Contains(cliReferencePages, page):
+			continue // TestCLIReferenceOutput runs it
 		case b.language == "console":
 			for line := range strings.Lines(b.text) {
 				if typed, ok := strings.CutPrefix(line, "$ "); ok {
