@@ -20,7 +20,7 @@ kit_python() {
     export PIP_NO_INDEX=1
     python_project
     cp "$release"/holdfast-*.whl "$release"/holdfastd-*linux*"$(uname -m)".whl .
-    documented 'pip install'
+    documented 'pip install(?= ./holdfast-)'
     python_test
     has_notices venv
     [[ $(head -c4 venv/bin/holdfast) == $'\x7fELF' ]]
