@@ -56,10 +56,13 @@ func TestHelp(t *testing.T) {
 	}
 }
 
-// docs/reference/cli.md must mention every command and flag.
+// docs/reference/cli.md must mention every command and flag. Those of run may be in run.md.
 func TestDocsMentionEveryCommandAndFlag(t *testing.T) {
-	page := mustReadFile(t, "../../docs/reference/cli.md")
 	for _, cmd := range allCommands(newRootCmd(cli.NewApp("test", nil, nil, nil))) {
+		page := mustReadFile(t, "../../docs/reference/cli.md")
+		if cmd.Name() == "run" {
+			page += mustReadFile(t, "../../docs/reference/run.md")
+		}
 		if path := cmd.CommandPath(); !strings.Contains(page, path) {
 			t.Errorf("docs/reference/cli.md does not mention %s", path)
 		}

@@ -12,4 +12,33 @@
 // files depend on the system. The build tag maclogic selects that logic on Linux, for tests.
 //
 // On Windows a job object holds the processes.
+//
+// # Fallbacks on Linux
+//
+// Without CONFIG_PROC_CHILDREN the guardian scans all of /proc, which is slow and misses hidden
+// processes. Without a subreaper it polls, as on macOS. Without /proc only the command is tracked.
+//
+// # Stalled listings on macOS
+//
+// Listing the processes can stall, for example while any program on the machine is starting from a
+// network volume that hangs. If holdfast run has to signal the job meanwhile, it waits up to a second
+// for the listing, and then signals the processes that it already knows and their descendants. A
+// process can be missed, and outlast the lock, if its parent exits before run has seen it, as in
+// "(worker &)". Before SIGKILL, run stops the known processes with SIGSTOP, and waits for the listing
+// for up to a fortieth of the lease, at most 0.5 s. It releases only after a listing has shown that
+// the job is gone.
+//
+// The program that hangs while starting may be part of the job. A signal could then end its parent,
+// and run would lose track of it. So run holds back all signals until that program has started. When
+// SIGKILL is due, the known processes still get SIGSTOP on time. A process that started during the
+// stall, or that fg resumes, can run until the stall ends, and outlast the lock.
+//
+// If a process of the job hangs while starting after a signal, for example in a cleanup, run follows
+// no new process until it resumes. One whose parent exits meanwhile is missed, and outlasts the lock,
+// if it clears its environment or is a system program.
+//
+// If the guardian is killed during a stall, run kills the processes that it has found itself, those
+// that the guardian reported when the command exited, and their descendants. An orphan that only the
+// guardian had seen runs until the stall ends, or is missed if it clears its environment or is a
+// system program.
 package child

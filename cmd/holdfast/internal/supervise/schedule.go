@@ -20,6 +20,10 @@ type Schedule struct {
 // NewSchedule returns a schedule that terminates the command before the lease can expire.
 // Termination takes at most a third of the lease, and extensions are a sixth apart. That leaves
 // half of the lease for an outage and the reconnection after it.
+//
+// SIGKILL is due 1 s before the lease ends, or a twentieth of a lease below 20 s. SIGTERM is due
+// killAfter before that. The table of outages in docs/reference/run.md follows from these times, with
+// 5 s allowed to reconnect.
 func NewSchedule(lease time.Duration, policy LostPolicy, killAfter time.Duration) Schedule {
 	s := Schedule{Lease: lease, ExtendAtRemaining: lease - lease/6}
 	margin := min(time.Second, lease/20) // for SIGKILL to take effect
