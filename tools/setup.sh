@@ -28,6 +28,7 @@ needed=( # command:package
     flake8:flake8 # tools/lint.sh
     shellcheck:shellcheck
     systemd-analyze:systemd # checks the service, which is also tested under systemd
+    ssh-agent:openssh-client # the deploy script of the CI guide
     pgrep:procps
 )
 beyond_gate=(

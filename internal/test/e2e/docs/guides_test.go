@@ -90,8 +90,8 @@ func followCron(t *testing.T, r *reader) {
 	first.finish()
 	expectSkip()
 
-	r.start(r.block("jobs/trial")).expect("^syncing").expectExit(0)
-	r.start(r.block("jobs/trial")).expectExit(75)
+	r.expectTranscript(r.block("jobs/trial"))
+	verifyTimerUnits(t, r)
 
 	for _, n := range r.nodes {
 		n.Kill()
@@ -236,7 +236,7 @@ func followCIPipeline(t *testing.T, r *reader) {
 	r.start("haproxy -db -n 200 -f haproxy.cfg").expect("is DOWN").expect("is DOWN") // the standbys
 
 	r.installJobs("deploy.sh")
-	step := r.block("HOLDFAST_PROXY") + r.block("./deploy.sh", "locks.example.com", front+":8443", "holdfast run", "exec holdfast run")
+	step := r.block("HOLDFAST_PROXY") + r.block("./deploy.sh", "locks.example.com", front+":8443")
 	pipeline := func(id int, tokenFile string) string {
 		return fmt.Sprintf("unset HOLDFAST_AUTH_TOKEN_FILE\nexport BUILD_ID=%d INGRESS_TOKEN=login HOLDFAST_AUTH_TOKEN=$(cat %s)\n%s", id, tokenFile, step)
 	}
@@ -250,6 +250,8 @@ func followCIPipeline(t *testing.T, r *reader) {
 	r.awaitOutput(asAdmin+"show deploy/production -o json", `(?s)pipeline-1.*pipeline-3.*"connected": true`)
 	first.finish()
 	next.expect("^working").finish()
+
+	followGitHubStep(t, r, front+":8443")
 }
 
 func followFencing(t *testing.T, r *reader) {
