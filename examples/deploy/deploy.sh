@@ -7,9 +7,13 @@ set -euo pipefail
 
 (($#)) || exit 0 # bash 3.2 takes an empty array for an unset one
 
+# Background commands get neither Ctrl-C nor a signal to this script, so cancel their waits here. A restart that has begun
+# ignores the signal, and keeps its slot until the host is back.
+trap 'kill $(jobs -p) 2>/dev/null || true; wait; exit 1' HUP INT TERM
+
 restarts=()
 for host in "$@"; do
-    holdfast run restarts --slots 2 --wait 30m -- ssh "$host" sudo systemctl restart shop &
+    holdfast run restarts --slots 2 --wait 30m -- sh -c 'trap "" TERM; exec "$@"' - ssh "$host" sudo systemctl restart shop &
     restarts+=($!)
 done
 
