@@ -1,10 +1,3 @@
-// Package history remembers the holds and waits that have ended, within a memory limit,
-// and writes selected ones to an audit log.
-//
-// The node collects endings in a Batch while it decides or applies events, and adds the
-// batch to the Store once those events have committed. Records are packed into reused byte
-// segments, so recording allocates nothing and gives the garbage collector nothing to scan.
-// There is no index: a query scans copies of the segments, outside any lock.
 package history
 
 import (

@@ -48,6 +48,20 @@
 // request gets Cancelled with Replaced. The table cannot tell which of the two was sent last. If the
 // claim has ended, Command.Attempt keeps a delayed copy from making a new one: see attempts.go.
 //
+// # Notices to many holders
+//
+// A new waiter is announced to the 16 oldest holders of its key that have acquired with Contended
+// (contention.go). The table then checks whether all waiters would fit if every holder that it has told
+// released its slots:
+//
+//   - If they would not fit, as when a waiter needs 40 slots and the 16 holders have one each, it tells
+//     one more holder whenever a holder leaves, and 16 more every 5 s.
+//   - If they would fit, it still tells one more holder every 5 s until the queue is empty, in case
+//     some never yield.
+//
+// When another waiter arrives, and it would fit too, the table announces it only to holders that it has
+// already told. That restriction applies only if more than 16 holders have asked for notices.
+//
 // # Replication
 //
 // Do and Advance change replicated state only through events: commit applies an event and records

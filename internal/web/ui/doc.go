@@ -7,4 +7,21 @@
 //
 // Only the forms in force.go and remove.go change the lock table. Each has its own confirmation
 // page.
+//
+// # Updates
+//
+// While the pointer or a selection is in a list, or the focus is in Keys or Connections, the rows keep
+// their places and those that have gone are struck out. The list catches up when the user leaves it. On
+// a touch screen, a tap on a link that has just moved is ignored, so that it cannot hit another row.
+//
+// A page that is slow to load updates less often, to spare the node, and shows its age in the header.
+//
+// # Folders and empty pages
+//
+// Prefixes that end with "/" or ":" are shown as folders. Levels without a choice are skipped, so URLs
+// are grouped by the first part in which they differ. A prefix with only one key gets no folder. Each
+// page examines up to 10,000 prefixes; "More prefixes" continues after them.
+//
+// If nothing matches a filter, Keys and History offer the search for keys that contain its text. While
+// the node has no trace of any lock, the dashboard offers a curl line and a "holdfast run" line to try.
 package ui
