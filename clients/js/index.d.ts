@@ -162,6 +162,9 @@ export interface TryWithLockOptions extends Omit<AcquireOptions, "autoExtend" | 
    * The key stays held for this long from the grant, so that no other host repeats a scheduled job, even if the work throws or
    * the process crashes. The call does not wait for that, and the work's own release overrides it. At most `maxHoldMs` and
    * the server's maximum lease; not with `bound`. Default: 0.
+   *
+   * Choose most of the period, and set `maxHoldMs` in case the job hangs. Do not use it for a queue task with retries: the
+   * retry would find the key busy.
    */
   holdAtLeastMs?: number | undefined;
 }

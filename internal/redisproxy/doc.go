@@ -48,7 +48,40 @@
 //
 // # Requests to the cluster
 //
+// An acquire takes one request.
+//
 // A release or extension takes one request at the proxy that took the lock, and two at any other. Two
 // are also needed for a GET of a held key, and for a script that has several keys or asks for the TTL,
 // like redis-py's extend.
+//
+// # Deadlines and polling
+//
+// A command that cannot be served fails 4.5 s after its arrival, or in a pipeline 4.5 s after the
+// command before it was served. That is longer than an ordinary failover, and shorter than the time
+// after which redis-py repeats a command.
+//
+// Programs that poll for a held key delay its holder by only a few round trips. The proxy recognizes
+// the holder's commands by their value, so if other callers use the same one, it has to queue their
+// commands as if they came from the holder. A holder that shares its connection with other callers also
+// waits for their earlier commands.
+//
+// # When a client that leaves keeps its lock
+//
+// The proxy keeps the unreported lock of a disconnected client if another command has since extended
+// it, returned its value, or checked it against that value. Someone may be relying on it then, such as
+// the same program repeating its acquire at another proxy. The lock also stays after a failover or
+// reconnection, or if the proxy has already renewed it. In all these cases it ends with its TTL.
+//
+// A client that half-closes its connection still gets its replies. But a half-closed connection or a
+// long pipeline can look like a disconnect, so such a client's acquire can fail if it has taken longer
+// than both 250 ms and a tenth of the TTL.
+//
+// # Refusals
+//
+// The proxy uses ERR only where Redis does, because PhpRedis returns that error as false, which looks
+// like a taken key.
+//
+// SUBSCRIBE, PSUBSCRIBE, SSUBSCRIBE and MONITOR close the connection, so that a connection pool cannot
+// reuse it with the refusal unread. "POST" and "Host:" close it too, which keeps web pages from using
+// the proxy.
 package redisproxy

@@ -36,6 +36,7 @@ var (
 	samples           = map[string]func() error{}
 	lines             = make(chan string)
 	rebuild, schedule = writeReport, writeReport
+	syncOrders        = writeReport
 )
 
 func writeReport(ctx context.Context, token uint64) error {
@@ -81,7 +82,7 @@ async function writeReport(token, signal) {
   const [line] = await once(process.stdin.ref(), "data", { signal }).finally(() => process.stdin.unref());
   if (String(line) === "fail\n") throw new Error("the work failed");
 }
-const rebuild = writeReport, schedule = writeReport;
+const rebuild = writeReport, schedule = writeReport, syncOrders = writeReport;
 `
 	nodeClient = `import { Client } from "holdfast"; const client = Client.fromEnv();`
 )
@@ -106,6 +107,7 @@ func TestGoSamples(t *testing.T) {
 		{kind: blockSample, command: program("Do", r.block("c.Do(")), handlesSIGTERM: true, reportsRelease: true},
 		{kind: blockSample, command: program("Readme", newReader(t, readme).block("c.Do(")), handlesSIGTERM: true, reportsRelease: true},
 		{kind: trySample, command: program("TryDo", r.block("c.TryDo(", "10*time", "2*time")), handlesSIGTERM: true},
+		{kind: jobSample, command: program("Job", r.block("WithHoldAtLeast")), handlesSIGTERM: true},
 		{kind: leadSample, command: program("Lead", r.block("c.Lead(")), handlesSIGTERM: true},
 	}
 	shortLease := program("ShortLease", newReader(t, readme).block("c.Do(", "30*time", "3*time"))
@@ -134,6 +136,7 @@ func TestPythonSamples(t *testing.T) {
 		r.start(job).expectExit(0)
 	}
 	r.start(withClient(shared.block("client.holders"))).expect(`:\d+  \d+`).expectExit(0)
+	shared.block("@app.task") // TestCeleryTaskIsRetried
 	shared.checkSamplesUsed()
 
 	r.writeFile("test_sample.py", r.block("pytest"))
@@ -160,9 +163,13 @@ func TestJavaScriptSamples(t *testing.T) {
 		return cd + "exec node --input-type=module -e " + shellQuote(nodePrelude+source)
 	}
 	r.start(program(r.block("startServer"))).expect("a lost lock").expectExit(0)
+	// The timer outlives a failed run, and runs the job again after the minimum hold.
+	timer := r.start(program(nodeClient + r.block("setInterval", "240_000", "80", "300_000", "100")))
+	timer.expect("^working").send("fail").expect("^working").Kill()
 	runUnderFaults(r, []sample{
 		{kind: blockSample, command: program(r.block("fromEnv"))},
 		{kind: trySample, command: program(nodeClient + r.block("tryWithLock", "10_000", "2000"))},
+		{kind: jobSample, command: program(nodeClient + r.block("holdAtLeastMs", "setInterval(() => syncOnce().catch(console.error), 300_000)", "await syncOnce()"))},
 		{kind: leadSample, command: program(nodeClient + r.block("client.lead"))},
 	})
 	r.checkSamplesUsed()

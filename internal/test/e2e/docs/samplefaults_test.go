@@ -179,5 +179,5 @@ func (x trial) sigterm() {
 	p := x.startWork()
 	p.Signal(syscall.SIGTERM)
 	p.Wait()
-	x.checkHeld(!x.handlesSIGTERM)
+	x.checkHeld(!x.handlesSIGTERM || x.kind == jobSample)
 }

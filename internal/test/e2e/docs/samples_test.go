@@ -31,6 +31,7 @@ var (
 	writeReport func(context.Context, uint64) error
 	rebuild     func(context.Context, uint64) error
 	schedule    func(context.Context, uint64) error
+	syncOrders  func(context.Context, uint64) error
 	connectTo   func(string)
 	NewReport   func(*client.Client) interface{ Write(context.Context, func(int)) error }
 )
