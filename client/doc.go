@@ -36,9 +36,12 @@
 //
 // # Leases
 //
-// Choose a lease a little longer than the work. For work of unknown length, call
-// [Lock.Extend] or use [WithAutoExtend], which is not the default because a hung
-// process would keep its lock. [WithContended] tells a holder that others wait.
+// Keep the default lease of 30 s and pass [WithAutoExtend], so that the work may take
+// longer. A process that hangs then keeps its lock, so limit that with [WithMaxHold].
+// [Client.TryDo] and [Client.Lead] extend by default. Without extension, choose a lease
+// longer than the work can take, or call [Lock.Extend].
+//
+// [WithContended] tells a holder that others wait.
 //
 // # Who holds a key
 //
@@ -61,10 +64,9 @@
 // repeated on another and gets the same grant or queue position. [ErrNoActive] is
 // returned after 10 s in which nodes respond but none is active, or once every
 // address has failed, though not within 5.5 s of losing the active node. It is also
-// returned if, after a drop, each new connection drops right after the attempt: as many
-// as there are addresses, and at least two. Connections that were open at the same time
-// count as one. [WaitThroughOutages] disables these limits, as does [WithPatience] for
-// an acquire without a deadline or a wait.
+// returned after a few attempts if nodes accept connections but drop them at once, as
+// in a crash loop. [WaitThroughOutages] disables these limits, as does [WithPatience]
+// for an acquire without a deadline or a wait.
 //
 // The end of a context cancels an acquire. A grant that was already in flight is
 // released, so a call that returns an error leaves no lock behind; [WithTicket] is the

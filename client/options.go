@@ -149,8 +149,8 @@ func WithPing(every, timeout time.Duration) Option {
 	return func(c *config) { c.pingEvery, c.pingTimeout = every, timeout }
 }
 
-// WithLogger logs connections, changes of the active node and lost locks. Default: nothing is
-// logged.
+// WithLogger logs connections, changes of the active node, lost locks and the failed releases of TryDo.
+// Default: nothing is logged.
 func WithLogger(log *slog.Logger) Option { return func(c *config) { c.log = log } }
 
 // WithObserver calls observe for every change of state; see Event. It is called from the client's
