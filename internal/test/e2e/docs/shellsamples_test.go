@@ -34,10 +34,6 @@ var samplesWithoutWork = []string{
 	`|| echo "exit code $?"`,
 	"key=job&lease=60",
 	"key=jobs/http",
-
-	// These two only print where work would go, and have no traps.
-	"if token=$(curl",
-	"if T=$(curl",
 }
 
 // shellSamples returns the samples of the manual and the help that take a lock, by their location.
