@@ -107,6 +107,23 @@ class FastAPI(HandlerTest):
         self.start({})
         self.assertEqual(await self.balance_at_release(), 1)
 
+    async def test_a_key_function_keeps_the_signature_of_a_handler(self) -> None:
+        self.start({})
+        seen = []
+
+        @self.sample.app.post("/task/{account}")
+        @self.sample.locks.lock(lambda account, **_: f"accounts/{account}")
+        async def task(account: int, amount: int = 1) -> None:
+            seen.append((amount, len(self.server.holders(KEY))))
+
+        @self.sample.app.post("/thread/{account}")
+        @self.server.client().lock(lambda account, **_: f"accounts/{account}")
+        def thread(account: int, amount: int = 1) -> None:
+            seen.append((amount, len(self.server.holders(KEY))))
+
+        statuses = [await self.post(path) for path in ("/task/01", "/thread/1?amount=5", "/task/x", "/thread/x")]
+        self.assertEqual((statuses, seen), ([200, 200, 422, 422], [(1, 1), (5, 1)]))
+
     async def test_a_dependency_would_commit_after_the_release(self) -> None:
         session = (
             "from contextlib import nullcontext\nfrom fastapi import Depends\n"

@@ -41,6 +41,12 @@ def threads(client: holdfast.Client) -> int:
         def method(self, number: int) -> int:
             return number
 
+        @client.lock(lambda order_id, **_: f"orders/{order_id}")
+        def ship(self, order_id: int) -> bool:
+            return order_id > 0
+
+    assert_type(Service().ship(order_id=1), bool)
+    Service().ship("1")  # type: ignore[arg-type]  # mypy reports this comment if the signature is lost
     assert_type(job(1, name="a"), str)
     assert_type(Service().method(1), int)
     assert_type(client.lead("k", lambda lock: lock.token), int)
@@ -69,6 +75,11 @@ async def tasks(client: holdfast.AsyncClient, plain: Awaitable[int]) -> int:
     async def job(number: int) -> int:
         return number
 
+    @client.lock(lambda order_id: f"orders/{order_id}")
+    async def ship(order_id: int) -> bool:
+        return order_id > 0
+
+    assert_type(await ship(1), bool)
     call: Coroutine[Any, Any, int] = job(1)
     assert_type(await asyncio.create_task(call), int)
     assert_type(await asyncio.create_task(client.lock("k").acquire(wait=0)), bool)

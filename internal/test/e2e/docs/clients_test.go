@@ -148,6 +148,7 @@ func TestPythonSamples(t *testing.T) {
 		{kind: blockSample, command: program(r.block("holdfast.Client.from_env")), reportsRelease: true},
 		{kind: blockSample, command: program(newReader(t, readme).block("holdfast.Client.from_env")), reportsRelease: true},
 		{kind: blockSample, command: program(pythonAsyncio + indented + "\nasyncio.run(main())"), reportsRelease: true},
+		{kind: blockSample, command: withClient(r.block("@order_lock", "orders/", "reports/") + `ship("daily")`), reportsRelease: true},
 		{kind: trySample, command: withClient(r.block("try_with_lock", "wait=10", "wait=2"))},
 		{kind: jobSample, command: job},
 		{kind: leadSample, command: withClient(r.block("client.lead"))},
