@@ -29,6 +29,7 @@ final class Core implements Loop.Driver {
     final Events events;
     final Pool pool;
     volatile long closeWait = 30 * SECOND; // what is left of the wait for the grants that delay a close
+    volatile long leaderWait = 10 * SECOND; // of prepareClose, for the work that it has stopped
 
     private final Set<Call<?>> calls = new LinkedHashSet<>();
     private final CompletableFuture<Boolean> terminated = new CompletableFuture<>();
@@ -124,25 +125,40 @@ final class Core implements Loop.Driver {
         return serveUntil != FOREVER && call.endsAtPrepareClose();
     }
 
-    /** For any thread. Spends {@link #closeWait} until no grant delays a close, and then waits for cleanup as a close does. */
+    /**
+     * For any thread. Stops the leaders, and spends {@link #closeWait} until no grant delays a close. It then waits for the leaders for
+     * the rest of {@link #leaderWait}, and for cleanup as a close does.
+     */
     void prepareClose() {
-        long deadline = loop.now() + closeWait;
+        long began = loop.now();
+        long deadline = began + closeWait;
         CompletableFuture<Boolean> ready = new CompletableFuture<>();
+        CompletableFuture<Boolean> leadersEnded = new CompletableFuture<>();
         loop.execute(() -> {
             serveUntil = Math.min(serveUntil, deadline);
             failCalls(this::isRefused);
-            for (Hold hold : holds.list()) {
-                if (hold.ticket.spec.leads && hold.isHeld()) {
-                    hold.ending.dismiss();
-                }
-            }
+            List<Hold> leaders = holds.list().stream().filter(hold -> hold.ticket.spec.leads).toList();
+            leaders.stream().filter(Hold::isHeld).forEach(hold -> hold.ending.dismiss());
+            awaitLeaders(leaders, leadersEnded);
             holds.whenNoneDelaysClose(() -> ready.complete(true));
         });
         Parking.uninterruptibly(CompletableFuture.anyOf(ready, terminated), closeWait);
+        long readyAt = loop.now();
+        Parking.uninterruptibly(CompletableFuture.anyOf(leadersEnded, terminated), began + leaderWait - readyAt);
+        long spentOnLeaders = loop.now() - readyAt;
         CompletableFuture<Boolean> cleanedUp = new CompletableFuture<>();
         loop.execute(() -> awaitCleanup(loop.running(), cleanedUp));
         Parking.uninterruptibly(CompletableFuture.anyOf(cleanedUp, terminated), Math.max(config.releaseRetry(), SECOND));
-        closeWait = Math.max(deadline - loop.now(), 0);
+        closeWait = Math.max(deadline + spentOnLeaders - loop.now(), 0);
+    }
+
+    /** A hold leaves {@link #holds} when its release starts, or when it is lost. */
+    private void awaitLeaders(List<Hold> leaders, CompletableFuture<Boolean> done) {
+        if (leaders.stream().anyMatch(hold -> hold.index >= 0)) {
+            loop.after(10 * MILLI, () -> awaitLeaders(leaders, done));
+        } else {
+            done.complete(true);
+        }
     }
 
     /** For any thread. */

@@ -103,6 +103,36 @@ class CloseTest extends ServerTestBase {
     }
 
     @Test
+    void prepareCloseWaitsForTheReleaseOfAStoppedLeader() throws Exception {
+        Core core = client.acquire(key + "-plain", DEFAULTS.autoExtend()).hold.core; // which it does not wait for
+        core.leaderWait = 600 * Time.SECOND;
+        Semaphore gate = new Semaphore(0);
+        inThread(() -> lead(DEFAULTS, grant -> gate.acquireUninterruptibly()));
+        await("the work", gate::hasQueuedThreads);
+        Future<?> preparing = inThread(Executors.callable(client::prepareClose));
+        assertThrows(TimeoutException.class, () -> preparing.get(300, MILLISECONDS));
+        gate.release();
+        preparing.get(20, SECONDS);
+        assertTrue(isFree());
+    }
+
+    @Test
+    void waitForALeaderIsNotTakenFromThatOfClose() throws Exception {
+        Core core = client.acquire(key + "-plain").hold.core;
+        core.leaderWait = 2 * Time.SECOND;
+        core.closeWait = 2 * Time.SECOND;
+        Semaphore gate = new Semaphore(0);
+        inThread(() -> lead(DEFAULTS, grant -> gate.acquireUninterruptibly()));
+        await("the work", gate::hasQueuedThreads);
+        client.prepareClose();
+        assertTrue(core.closeWait > 0);
+        core.leaderWait = 600 * Time.SECOND;
+        inThread(Executors.callable(client::close)).get(20, SECONDS);
+        assertFalse(isFree());
+        gate.release();
+    }
+
+    @Test
     void prepareCloseEndsCandidatesAndFollowers() throws Exception {
         Grant leader = other.acquire(key);
         Callable<Boolean> lead = () -> lead(DEFAULTS, grant -> fail("it leads"));
@@ -142,6 +172,7 @@ class CloseTest extends ServerTestBase {
             return Thread.interrupted();
         });
         Grant grant = leading.get();
+        grant.hold.core.leaderWait = 100 * Time.MILLI;
         client.prepareClose();
         assertFalse(grant.isHeld());
         assertEquals(LossReason.CLOSED, told.get(20, SECONDS).reason());
@@ -351,6 +382,7 @@ class CloseTest extends ServerTestBase {
         spec.leads = true;
         Core core = client.acquire(key + "-plain").hold.core;
         Grant grant = new Acquire(core, key, spec).submit().result.get(20, SECONDS);
+        core.leaderWait = 0;
         client.prepareClose();
         assertFalse(grant.isHeld());
         CompletableFuture<Boolean> freeDuringTheWork = new CompletableFuture<>();

@@ -436,6 +436,8 @@ class ShutdownTest extends ApplicationTestBase {
             List<Future<?>> tasks = List.of(executor.submit(lead), executor.submit(lead));
             leading.get(20, SECONDS);
             awaitWaiter(key);
+            Object core = field(client, "core").get(client);
+            field(core, "leaderWait").setLong(core, Duration.ofMillis(100).toNanos()); // this work outlasts it
             assertTimeoutPreemptively(Duration.ofSeconds(20), application::close);
             tasks.forEach(ShutdownTest::assertClosed);
             assertTrue(heldToItsEnd.get(0, SECONDS));
