@@ -43,6 +43,19 @@
       <version>${boot3.version}</version>
       <scope>provided</scope>
     </dependency>
+    <!-- For spring-tx, and in the tests spring-jdbc. With a pool, every test's application would need a database. -->
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-starter-jdbc</artifactId>
+      <version>${boot3.version}</version>
+      <scope>provided</scope>
+      <exclusions>
+        <exclusion>
+          <groupId>com.zaxxer</groupId>
+          <artifactId>HikariCP</artifactId>
+        </exclusion>
+      </exclusions>
+    </dependency>
     <!-- Boot 4 has the health API in this jar, under other package names. -->
     <dependency>
       <groupId>org.springframework.boot</groupId>
@@ -92,6 +105,12 @@
       <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-test</artifactId>
       <version>${boot3.version}</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.postgresql</groupId>
+      <artifactId>postgresql</artifactId>
+      <version>42.7.15</version>
       <scope>test</scope>
     </dependency>
   </dependencies>
@@ -159,6 +178,11 @@
                   <groupId>org.springframework.integration</groupId>
                   <artifactId>spring-integration-core</artifactId>
                   <version>7.2.0</version>
+                </dependency>
+                <dependency>
+                  <groupId>org.springframework.boot</groupId>
+                  <artifactId>spring-boot-jdbc</artifactId>
+                  <version>${boot4.version}</version>
                 </dependency>
               </additionalClasspathDependencies>
             </configuration>

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"holdfast/internal/test/harness"
+	"holdfast/internal/test/pgtest"
 )
 
 var javaModules = []string{"holdfast", "holdfast-junit", "holdfast-shedlock", "holdfast-spring-integration", "holdfast-spring-boot-starter"}
@@ -40,7 +41,7 @@ func TestJavaClient(t *testing.T) {
 	t.Parallel()
 	dir := javaProject(t)
 	t.Run("java-system", func(t *testing.T) {
-		runMaven(t, dir, "verify", "--fail-at-end", "-DargLine="+harness.LightJVM)
+		runMaven(t, dir, "verify", "--fail-at-end", "-DargLine="+harness.LightJVM, "-Dtest.postgres="+pgtest.StartForJDBC(t))
 		for _, module := range javaModules {
 			checkJUnitReports(t, filepath.Join(dir, module))
 		}

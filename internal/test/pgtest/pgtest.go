@@ -3,7 +3,9 @@ package pgtest
 
 import (
 	"bufio"
+	"crypto/rand"
 	"io"
+	"net"
 	"os"
 	"os/exec"
 	"os/user"
@@ -25,6 +27,26 @@ const startTimeout = time.Minute
 // skipped if PostgreSQL is not installed.
 func Start(t testing.TB) (dsn string) {
 	t.Helper()
+	return "host=" + start(t, rand.Text(), "listen_addresses=") + " user=postgres dbname=postgres sslmode=disable"
+}
+
+// StartForJDBC is like Start, but returns a JDBC URL. That driver needs TCP, so the server also
+// listens on loopback, where it asks for a password.
+func StartForJDBC(t testing.TB) (url string) {
+	t.Helper()
+	addr := harness.ReserveAddr(t)
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	password := rand.Text()
+	start(t, password, "listen_addresses="+host, "port="+port)
+	return "jdbc:postgresql://" + addr + "/postgres?user=postgres&password=" + password
+}
+
+// start returns the directory of the server's Unix socket.
+func start(t testing.TB, password string, settings ...string) string {
+	t.Helper()
 	harness.Slow(t)
 	bin := findBinDir(t)
 	dir, err := os.MkdirTemp("", "holdfast-pg-") // other users cannot access t.TempDir
@@ -34,13 +56,22 @@ func Start(t testing.TB) (dsn string) {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	attrs := unprivilegedUser(t, dir)
 	data := filepath.Join(dir, "data")
-	initdb := exec.Command(filepath.Join(bin, "initdb"), "--no-sync", "--username=postgres", "--auth=trust", "--encoding=UTF8", "--locale=C", data)
+	passwordFile := filepath.Join(dir, "password")
+	if err := os.WriteFile(passwordFile, []byte(password), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	initdb := exec.Command(filepath.Join(bin, "initdb"), "--no-sync", "--username=postgres", "--pwfile="+passwordFile,
+		"--auth-local=trust", "--auth-host=password", "--encoding=UTF8", "--locale=C", data)
 	initdb.Dir, initdb.SysProcAttr = dir, attrs
 	if out, err := initdb.CombinedOutput(); err != nil {
 		t.Fatalf("initdb: %v\n%s", err, out)
 	}
-	runServer(t, dir, attrs, filepath.Join(bin, "postgres"), "-D", data, "-F", "-c", "listen_addresses=", "-c", "unix_socket_directories="+dir)
-	return "host=" + dir + " user=postgres dbname=postgres sslmode=disable"
+	command := []string{filepath.Join(bin, "postgres"), "-D", data, "-F", "-c", "unix_socket_directories=" + dir}
+	for _, setting := range settings {
+		command = append(command, "-c", setting)
+	}
+	runServer(t, dir, attrs, command...)
+	return dir
 }
 
 // findBinDir returns the directory of PostgreSQL's programs. Debian keeps them outside PATH, in a

@@ -13,7 +13,7 @@ final class Acquire extends Call<Grant> {
     private static final long WAIT_SLACK = SECOND; // for the node's own timeout to arrive
     private static final long CRASH_LOOP = 250 * MILLI;
     private static final long NOTICE_TIMEOUT = 100 * MILLI;
-    private static final String NOT_REENTRANT = "this thread already holds the key, and only a FencedLock reenters a FencedLock";
+    static final String NOT_REENTRANT = "this thread already holds the key, and only a FencedLock reenters a FencedLock";
 
     /** A grant whose lease counts from {@code start}, with the notices about it that have arrived since. */
     private record Postponed(Request answered, Reply reply, long start, List<Reply> pushes) {}

@@ -3,10 +3,12 @@ package holdfast;
 import static holdfast.Time.FOREVER;
 
 import java.lang.ref.WeakReference;
+import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.Lock;
 import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A key as a reentrant {@link Lock}, with a fencing token. Its lease is extended for as long as the holding thread lives, up to
@@ -72,7 +74,7 @@ public final class FencedLock implements Lock {
      */
     @Override
     public boolean tryLock() {
-        return enter(0, Futures::join);
+        return enter(0, Futures::join) == null;
     }
 
     /**
@@ -82,7 +84,23 @@ public final class FencedLock implements Lock {
      */
     @Override
     public boolean tryLock(long time, TimeUnit unit) throws InterruptedException {
-        return enterInterruptibly(Math.max(0, Math.min(Checks.notNull("unit", unit).toNanos(time), FOREVER)));
+        return enterInterruptibly(Math.max(0, Math.min(Checks.notNull("unit", unit).toNanos(time), FOREVER))) == null;
+    }
+
+    /**
+     * Like {@link #tryLock(long, TimeUnit)}, but throws the reason in place of returning false.
+     *
+     * @throws NotAcquiredException if the key stays busy, and at once if this thread holds it through {@code withLock}
+     * @throws NoActiveException if no active node can be reached, or the node does not respond
+     */
+    public void lockWithin(Duration maxWait) throws InterruptedException {
+        if (Block.excludes(core, new Ticket(key, spec))) {
+            throw new NotAcquiredException("acquire \"" + key + "\": " + Acquire.NOT_REENTRANT);
+        }
+        NotAcquiredException refusal = enterInterruptibly(Checks.notNegative("maxWait", maxWait));
+        if (refusal != null) {
+            throw refusal.getCause() instanceof NoActiveException ? new NoActiveException(String.valueOf(refusal.getMessage())) : refusal;
+        }
     }
 
     /**
@@ -162,21 +180,22 @@ public final class FencedLock implements Lock {
         return entry;
     }
 
-    private boolean enterInterruptibly(long maxWait) throws InterruptedException {
+    private @Nullable NotAcquiredException enterInterruptibly(long maxWait) throws InterruptedException {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
         return enter(maxWait, Futures::await);
     }
 
-    private <E extends Exception> boolean enter(long maxWait, Futures.Waiter<Grant, E> waiter) throws E {
+    /** Returns null once the thread has the lock, or else why a limited wait has failed. */
+    private <E extends Exception> @Nullable NotAcquiredException enter(long maxWait, Futures.Waiter<Grant, E> waiter) throws E {
         Entry entry = core.thread().locks.get(key);
         if (entry == null) {
             return acquire(maxWait, waiter);
         }
         checkReentry(entry.grant);
         entry.counts[mode] = Math.incrementExact(entry.counts[mode]);
-        return true;
+        return null;
     }
 
     private void checkReentry(Grant grant) {
@@ -193,17 +212,17 @@ public final class FencedLock implements Lock {
         }
     }
 
-    private <E extends Exception> boolean acquire(long maxWait, Futures.Waiter<Grant, E> waiter) throws E {
+    private <E extends Exception> @Nullable NotAcquiredException acquire(long maxWait, Futures.Waiter<Grant, E> waiter) throws E {
         Spec own = spec.copy();
         own.maxWait = maxWait;
         own.extendWhile = whileAlive(Thread.currentThread());
         for (int retries = 0;; retries++) {
             try {
                 new Acquire(core, key, own).run(waiter, this::addEntry);
-                return true;
+                return null;
             } catch (NotAcquiredException e) {
                 if (maxWait != Spec.UNSET) {
-                    return false;
+                    return e;
                 }
                 if (!e.late || retries == LATE_GRANT_RETRIES) {
                     throw e;

@@ -56,7 +56,8 @@ public final class LockOptions {
 
     /**
      * Keeps the key held for that long from the grant, even if the work fails or the process crashes, so that no other host repeats
-     * a scheduled job. The call does not wait for that time, and only the work's own release overrides it.
+     * a scheduled job. The call does not wait for that time, and only the work's own release overrides it. Choose most of the period,
+     * and set {@link #maxHold} in case the job hangs. Do not use it for a queue task with retries: the retry would find the key busy.
      *
      * <p>Only {@code tryWithLock} and {@code tryCallWithLock} accept it. It must be at most {@link #maxHold} and the server's
      * maximum lease, and the lock must not be {@link #bound}.

@@ -20,7 +20,36 @@ import org.springframework.context.annotation.Lazy;
 import org.springframework.context.annotation.Role;
 import org.springframework.core.env.ConfigurableEnvironment;
 
-/** Provides the client, unless the application has its own, and its metrics if Micrometer is present. */
+/**
+ * Provides the client, unless the application has its own, and its metrics if Micrometer is present.
+ *
+ * <h2>Shutdown</h2>
+ *
+ * <p>Spring destroys beans in the reverse order of their creation. The client takes part in three steps:
+ *
+ * <ol>
+ *   <li>Spring stops its lifecycle beans, and destroys the beans that were created after the client or depend on it. The client works
+ *       as usual, so the tasks of an executor among those beans must end by themselves.
+ *   <li>Spring calls {@link Holdfast#prepareClose}. It ends {@code lead} and {@code follow}, and waits up to 10 s for a leader's work,
+ *       and up to 30 s for the locks with {@code delayClose}, such as those of ShedLock jobs. No further ShedLock job starts, and a
+ *       registry's {@code tryLock()} without a wait fails. Other acquires succeed for 30 s more, so make an executor depend on the
+ *       beans that its tasks use.
+ *   <li>Spring destroys the remaining beans of the client's context, and then closes the client.
+ * </ol>
+ *
+ * <p>Work that still holds a lock a minute after the second step began is {@linkplain Holdfast#stopWorkAfter stopped as after a loss}.
+ * Automatic extension continues until the release, so unlock even if {@code isHeldByCurrentThread} is false. A lease that you extend by
+ * hand expires. A ShedLock job's lease expires too: {@code LockExtender.extendActiveLock} throws, and {@code SimpleLock.extend} returns
+ * an empty result. Only {@code KeepAliveLockProvider} still renews its locks, because it cannot stop a job. Such a job must end by itself.
+ *
+ * <p>The periods {@code spring.task.execution.shutdown.await-termination-period} and
+ * {@code spring.task.scheduling.shutdown.await-termination-period} are added to that minute. <b>If an executor of your own waits longer,
+ * set one of them too.</b>
+ *
+ * <p>A {@code Holdfast} bean of your own closes last too, even after the beans that it depends on. If it needs one of them to reach the
+ * nodes, such as a tunnel, set {@code destroyMethod = ""}, close it from a bean that depends on it, and make your executors depend on
+ * that bean with {@code @DependsOn}.
+ */
 @AutoConfiguration
 @ImportRuntimeHints({PropertyHints.class, LateClose.Hints.class})
 public final class HoldfastAutoConfiguration {

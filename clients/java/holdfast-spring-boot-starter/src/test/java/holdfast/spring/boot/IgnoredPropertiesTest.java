@@ -95,7 +95,7 @@ class IgnoredPropertiesTest extends ApplicationTestBase {
         return logOf(() -> builder(source, variables, properties).properties(WARNINGS).run().close());
     }
 
-    private static String logOf(Runnable application) {
+    static String logOf(Runnable application) {
         PrintStream console = System.out;
         ByteArrayOutputStream log = new ByteArrayOutputStream();
         System.setOut(new PrintStream(log, true, UTF_8));

@@ -1,0 +1,101 @@
+package holdfast.spring.boot;
+
+import holdfast.FencedLock;
+import holdfast.HoldfastException;
+import holdfast.LockLostException;
+import holdfast.NotAcquiredException;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
+import java.util.concurrent.Phaser;
+import org.aopalliance.intercept.MethodInvocation;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
+import org.jspecify.annotations.Nullable;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+import org.springframework.util.ClassUtils;
+import org.springframework.util.ReflectionUtils;
+
+/** One call of a {@link HoldfastLock} method, from the acquire to the release. */
+record LockedCall(LockedMethod method, FencedLock lock, MethodInvocation call) {
+    private static final Log LOG = LogFactory.getLog(HoldfastLock.class);
+    private static final boolean HAS_TRANSACTIONS =
+            ClassUtils.isPresent("org.springframework.transaction.support.TransactionSynchronizationManager", LockedCall.class.getClassLoader());
+
+    @Nullable Object run() throws Throwable {
+        acquire();
+        Throwable failure = null;
+        try {
+            warnOfOpenTransaction();
+            Object result = CurrentLock.proceedWith(lock.grant(), call);
+            if (result instanceof Future<?> future) {
+                failure = await(future);
+            }
+            return result;
+        } catch (Throwable thrown) {
+            failure = thrown;
+            throw thrown;
+        } finally {
+            release(failure);
+        }
+    }
+
+    private void acquire() throws InterruptedException {
+        try {
+            lock.lockWithin(method.maxWait);
+        } catch (InterruptedException e) {
+            if (ReflectionUtils.declaresException(call.getMethod(), InterruptedException.class)) {
+                throw e;
+            }
+            Thread.currentThread().interrupt();
+            NotAcquiredException error = new NotAcquiredException(method.name + ": the wait was interrupted");
+            error.initCause(e);
+            throw error;
+        }
+    }
+
+    private void warnOfOpenTransaction() {
+        if (!HAS_TRANSACTIONS || !TransactionSynchronizationManager.isActualTransactionActive() || lock.getHoldCount() > 1) {
+            return;
+        }
+        boolean warned = method.warnedOfTransaction.getAndSet(true);
+        if (!warned) {
+            LOG.warn(method.name + ": the caller's transaction is already open, so the lock is released before the commit, "
+                    + "and the next holder can read old data; take the lock outside that transaction");
+        }
+    }
+
+    /** Returns the future's error, if any. An interrupt does not end the future's work, so it does not end the wait. */
+    @SuppressWarnings("FutureReturnValueIgnored")
+    private static @Nullable Throwable await(Future<?> future) {
+        if (future instanceof CompletionStage<?> stage) { // in a ForkJoinPool, its get would run other tasks, which could reenter the lock
+            Phaser done = new Phaser(1);
+            stage.whenComplete((value, error) -> done.arrive());
+            done.awaitAdvance(0);
+        }
+        try {
+            future.get();
+            return null;
+        } catch (ExecutionException | CancellationException e) {
+            return e;
+        } catch (InterruptedException e) {
+            Throwable failure = await(future);
+            Thread.currentThread().interrupt();
+            return failure;
+        }
+    }
+
+    private void release(@Nullable Throwable failure) {
+        try {
+            lock.unlock();
+        } catch (LockLostException loss) {
+            if (failure == null) {
+                throw loss;
+            }
+            failure.addSuppressed(loss);
+        } catch (HoldfastException e) {
+            LOG.warn(method.name + ": the release has failed: " + e.getMessage());
+        }
+    }
+}

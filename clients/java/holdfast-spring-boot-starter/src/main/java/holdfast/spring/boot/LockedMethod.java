@@ -1,0 +1,117 @@
+package holdfast.spring.boot;
+
+import holdfast.FencedLock;
+import holdfast.Holdfast;
+import holdfast.LockOptions;
+import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
+import java.lang.reflect.Proxy;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import org.springframework.boot.convert.DurationStyle;
+import org.springframework.core.ReactiveAdapterRegistry;
+import org.springframework.core.ResolvableType;
+import org.springframework.core.annotation.AnnotatedElementUtils;
+import org.springframework.core.annotation.MergedAnnotation;
+import org.springframework.core.env.Environment;
+import org.springframework.scheduling.annotation.Async;
+import org.springframework.util.ClassUtils;
+
+/** A {@link HoldfastLock} method of one class, with its validated attributes. Every error names the method. */
+final class LockedMethod {
+    /** Spring's registry knows these only if Reactor is present. */
+    private static final Set<String> REACTIVE_TYPES = Set.of("java.util.concurrent.Flow$Publisher", "org.reactivestreams.Publisher",
+            "kotlinx.coroutines.flow.Flow", "kotlinx.coroutines.Job");
+
+    final String name;
+    final Duration maxWait;
+    final AtomicBoolean warnedOfTransaction = new AtomicBoolean();
+
+    private final MergedAnnotation<HoldfastLock> annotation;
+    private final Environment environment;
+    private final KeyTemplate key;
+    private final LockOptions options;
+
+    LockedMethod(Class<?> type, Method method, MergedAnnotation<HoldfastLock> annotation, Environment environment) {
+        this.annotation = annotation;
+        this.environment = environment;
+        name = "@HoldfastLock on " + ClassUtils.getQualifiedMethodName(method, type);
+        checkInterceptable(type, method);
+        checkEndsWithItsWork(type, method);
+        Method annotated = (Method) Objects.requireNonNull(annotation.getSource()); // an override may rename the parameters
+        key = attribute("key", text -> new KeyTemplate(text, annotated));
+        maxWait = attribute("maxWait", DurationStyle::detectAndParse);
+        require(!maxWait.isNegative(), "maxWait: must not be negative");
+        LockOptions defaults = LockOptions.defaults();
+        LockOptions leased = attribute("lease", text -> text.isEmpty() ? defaults : defaults.lease(DurationStyle.detectAndParse(text)));
+        options = attribute("maxHold", text -> text.isEmpty() ? leased : leased.maxHold(DurationStyle.detectAndParse(text)));
+    }
+
+    FencedLock lockFor(Holdfast client, @Nullable Object[] arguments) {
+        return explained("key", () -> client.lock(key.evaluate(arguments), options));
+    }
+
+    /** Checks that there is a client, and that it accepts the key's literal text. Nothing is sent. */
+    void checkWith(Supplier<Holdfast> clients) {
+        Holdfast client = explained("it needs a single or primary Holdfast bean", clients);
+        explained("key", () -> client.lock(key.example(), options));
+    }
+
+    void require(boolean condition, String problem) {
+        if (!condition) {
+            throw new IllegalStateException(name + ": " + problem);
+        }
+    }
+
+    private void checkInterceptable(Class<?> type, Method method) {
+        int modifiers = method.getModifiers();
+        require(!Modifier.isPrivate(modifiers) && !Modifier.isStatic(modifiers), "a proxy cannot intercept a private or static method");
+        boolean isFinal = Modifier.isFinal(modifiers) || Modifier.isFinal(type.getModifiers());
+        require(!isFinal || Proxy.isProxyClass(type), "a proxy cannot intercept a final method or class");
+        boolean samePackage = method.getDeclaringClass().getPackageName().equals(type.getPackageName());
+        require(samePackage || Modifier.isPublic(modifiers) || Modifier.isProtected(modifiers),
+                "a proxy cannot intercept a package-private method of another package");
+    }
+
+    private void checkEndsWithItsWork(Class<?> type, Method method) {
+        String consequence = ", so the lock would end before its work; use Holdfast.withLockAsync";
+        boolean suspends = Arrays.stream(method.getParameterTypes()).anyMatch(each -> each.getName().equals("kotlin.coroutines.Continuation"));
+        require(!suspends, "it is a suspend function" + consequence);
+        Class<?> result = ResolvableType.forMethodReturnType(method, type).toClass();
+        if (Future.class.isAssignableFrom(result) || CompletionStage.class.isAssignableFrom(result)) {
+            boolean async = AnnotatedElementUtils.hasAnnotation(method, Async.class) || AnnotatedElementUtils.hasAnnotation(type, Async.class);
+            require(async, "it returns a future without @Async" + consequence);
+        } else {
+            require(!isReactive(result), "it returns a reactive type" + consequence);
+        }
+    }
+
+    private static boolean isReactive(Class<?> type) {
+        return REACTIVE_TYPES.contains(type.getName()) || ReactiveAdapterRegistry.getSharedInstance().getAdapter(type) != null
+                || Arrays.stream(type.getInterfaces()).anyMatch(LockedMethod::isReactive);
+    }
+
+    private <T> T attribute(String attribute, Function<String, T> parse) {
+        return explained(attribute, () -> parse.apply(environment.resolveRequiredPlaceholders(annotation.getString(attribute))));
+    }
+
+    private <T> T explained(String subject, Supplier<T> step) {
+        try {
+            return step.get();
+        } catch (RuntimeException e) {
+            String problem = String.valueOf(e.getMessage());
+            String prefix = problem.startsWith(subject + ": ") ? "" : subject + ": ";
+            IllegalArgumentException error = new IllegalArgumentException(name + ": " + prefix + problem);
+            error.addSuppressed(e); // Boot's failure analyzers would report a cause in place of the method's name
+            throw error;
+        }
+    }
+}

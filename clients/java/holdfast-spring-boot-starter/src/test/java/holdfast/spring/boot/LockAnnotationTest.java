@@ -1,0 +1,219 @@
+package holdfast.spring.boot;
+
+import static holdfast.testing.Cluster.await;
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertSame;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assertions.fail;
+
+import holdfast.Grant;
+import holdfast.Holdfast;
+import holdfast.LockLostException;
+import holdfast.LockOptions;
+import holdfast.NoActiveException;
+import holdfast.NotAcquiredException;
+import holdfast.testing.Cluster;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeoutException;
+import java.util.function.Supplier;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.annotation.Import;
+import org.springframework.scheduling.annotation.Async;
+import org.springframework.scheduling.annotation.EnableAsync;
+
+/** What a call of an annotated method does. */
+class LockAnnotationTest extends ApplicationTestBase {
+    private static ConfigurableApplicationContext application;
+    private static Orders orders;
+    private static Holdfast other;
+
+    private final String id = "order-" + System.nanoTime();
+    private final String key = "orders/" + id;
+
+    static class Orders {
+        @HoldfastLock(key = "${folder}/#{#id}", maxWait = "${wait:0s}")
+        public <T> T run(String id, Callable<T> work) throws Exception {
+            return work.call();
+        }
+
+        @HoldfastLock(key = "orders/#{#id}", lease = "${lease:10m}")
+        Duration waiting(String id) {
+            return CurrentLock.grant().remaining();
+        }
+
+        @HoldfastLock(key = "orders/#{#id}", maxHold = "100ms", lease = "1s")
+        public void limited(String id, Runnable work) {
+            work.run();
+        }
+
+        @Async
+        @HoldfastLock(key = "orders/#{#id}")
+        public Future<String> later(String id, Supplier<Future<String>> work) {
+            return work.get();
+        }
+    }
+
+    @EnableAsync
+    @Import(Orders.class)
+    static class Shop extends Plain {}
+
+    @BeforeAll
+    static void startApplication() {
+        application = start(Shop.class, "folder=orders", "holdfast.key-prefix=ignored/");
+        orders = application.getBean(Orders.class);
+        other = server.builder().build();
+    }
+
+    @AfterAll
+    static void stopApplication() {
+        other.close();
+        application.close();
+    }
+
+    @Test
+    void holdsTheKeyOfADirectCall() throws Exception {
+        assertTrue(orders.run(id, this::isHeld));
+        assertFalse(isHeld());
+    }
+
+    @Test
+    void nestedCallsReenterAndHaveTheirOwnGrant() throws Exception {
+        orders.run(id, () -> {
+            Grant outer = CurrentLock.grant();
+            assertSame(outer, application.getBean(Holdfast.class).lock(key).grant());
+            assertSame(outer, orders.run(id, CurrentLock::grant));
+            assertEquals(key + "b", orders.run(id + "b", CurrentLock::grant).key());
+            assertSame(outer, CurrentLock.grant());
+            assertTrue(isHeld());
+            return null;
+        });
+        assertThrows(IllegalStateException.class, CurrentLock::grant);
+    }
+
+    @Test
+    void busyKey() throws Exception {
+        Grant held = other.acquire(key);
+        assertThrows(NotAcquiredException.class, () -> orders.run(id, () -> fail("it has run")));
+        CompletableFuture<Duration> lease = CompletableFuture.supplyAsync(() -> orders.waiting(id));
+        assertThrows(TimeoutException.class, () -> lease.get(300, MILLISECONDS));
+        held.close();
+        assertEquals(9, lease.get().toMinutes());
+    }
+
+    @Test
+    void doesNotWaitForTheThreadsOwnWithLock() {
+        var error = assertThrows(NotAcquiredException.class, () -> application.getBean(Holdfast.class).withLock(key, grant -> orders.waiting(id)));
+        assertTrue(error.getMessage().contains("already holds"), error.getMessage());
+    }
+
+    @Test
+    void invalidKeyFailsTheCall() {
+        for (String invalid : new String[] {null, "a\nb"}) {
+            String message = assertThrows(IllegalArgumentException.class, () -> orders.run(invalid, () -> fail("it has run"))).getMessage();
+            assertTrue(message.contains("Orders.run: key: "), message);
+        }
+    }
+
+    @Test
+    void interruptedWait() {
+        Thread.currentThread().interrupt();
+        assertThrows(NotAcquiredException.class, () -> orders.waiting(id));
+        assertThrows(InterruptedException.class, () -> orders.run(id, () -> fail("it has run")));
+    }
+
+    @Test
+    void lossIsThrownAfterTheMethodAndInterruptsNothing() throws Exception {
+        assertThrows(LockLostException.class, () -> orders.run(id, () -> {
+            lose();
+            assertFalse(Thread.interrupted());
+            assertThrows(LockLostException.class, () -> orders.run(id, () -> fail("it has reentered")));
+            return null;
+        }));
+        assertTrue(orders.run(id, this::isHeld));
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void ownExceptionWins(boolean lost) throws Exception {
+        IOException error = assertThrows(IOException.class, () -> orders.run(id, () -> {
+            if (lost) {
+                lose();
+            }
+            throw new IOException();
+        }));
+        assertEquals(lost ? 1 : 0, error.getSuppressed().length);
+        assertFalse(isHeld());
+    }
+
+    @Test
+    void maxHoldFreesTheKeyWhileTheMethodRuns() {
+        assertThrows(LockLostException.class, () -> orders.limited(id, () -> await("a free key", () -> !isHeld())));
+    }
+
+    @Test
+    void failedReleaseIsNoErrorButAnOutageIs() throws Exception {
+        try (Cluster node = Cluster.single();
+                var own = start(Shop.class, Map.of("HOLDFAST_ADDRS", node.address(0)), "folder=f", "wait=100ms", "holdfast.release-retry=200ms")) {
+            Orders cutOff = own.getBean(Orders.class);
+            own.getBean(Holdfast.class).awaitReady(Duration.ofSeconds(20));
+            assertEquals("done", cutOff.run(id, () -> {
+                node.freeze(0);
+                return "done";
+            }));
+            assertThrows(NoActiveException.class, () -> cutOff.run(id, () -> fail("it has run")));
+            node.thaw(0);
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void asyncMethodHoldsUntilItsFutureCompletesInSpiteOfAnInterrupt(boolean completable) throws Exception {
+        CompletableFuture<String> stage = new CompletableFuture<>();
+        FutureTask<String> task = new FutureTask<>(() -> "done");
+        CompletableFuture<Thread> worker = new CompletableFuture<>();
+        Future<String> result = orders.later(id, () -> {
+            worker.complete(Thread.currentThread());
+            return completable ? stage : task;
+        });
+        worker.get().interrupt();
+        assertTrue(other.tryAcquire(key, LockOptions.defaults().maxWait(Duration.ofMillis(300))).isEmpty());
+        stage.complete("done");
+        task.run();
+        assertEquals("done", result.get());
+        assertFalse(isHeld());
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void asyncMethodReportsALossUnlessItsFutureFails(boolean fails) {
+        Future<String> result = orders.later(id, () -> {
+            lose();
+            return fails ? CompletableFuture.failedFuture(new IOException()) : CompletableFuture.completedFuture("done");
+        });
+        assertEquals(fails ? IOException.class : LockLostException.class, assertThrows(ExecutionException.class, result::get).getCause().getClass());
+    }
+
+    private boolean isHeld() throws InterruptedException {
+        return other.holders(key).total() > 0;
+    }
+
+    private void lose() {
+        server.forceRelease(key);
+        await("the loss", () -> !CurrentLock.grant().isHeld());
+    }
+}

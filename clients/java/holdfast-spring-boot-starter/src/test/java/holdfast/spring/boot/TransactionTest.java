@@ -1,0 +1,199 @@
+package holdfast.spring.boot;
+
+import static holdfast.spring.boot.IgnoredPropertiesTest.logOf;
+import static holdfast.testing.Cluster.await;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import holdfast.Holdfast;
+import holdfast.LockLostException;
+import holdfast.NoActiveException;
+import holdfast.NotAcquiredException;
+import holdfast.testing.Cluster;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicIntegerArray;
+import javax.sql.DataSource;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
+import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Import;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.transaction.annotation.EnableTransactionManagement;
+import org.springframework.transaction.annotation.Transactional;
+
+/** Locks and transactions, on the PostgreSQL whose JDBC URL is in the property test.postgres. TestJavaClient starts one. */
+@EnabledIfSystemProperty(named = "test.postgres", matches = ".+")
+class TransactionTest extends ApplicationTestBase {
+    private final JdbcTemplate db = new JdbcTemplate(new Shop().dataSource());
+    private final ExecutorService threads = Executors.newCachedThreadPool();
+
+    static class Steps {
+        private final JdbcTemplate db;
+
+        Steps(JdbcTemplate db) {
+            this.db = db;
+        }
+
+        @HoldfastLock(key = "orders/#{#id}")
+        @Transactional
+        public void locked(long id, Runnable work) {
+            work.run();
+        }
+
+        @Transactional(rollbackFor = Exception.class)
+        public void moveItem(Callable<?> pause) throws Exception {
+            db.update("UPDATE orders SET items = items - 1 WHERE id = 0");
+            pause.call();
+            db.update("UPDATE orders SET items = items + 1 WHERE id = 1");
+        }
+
+        @Transactional
+        public void moveItemWithTheDefaultRule(Callable<?> pause) throws Exception {
+            moveItem(pause);
+        }
+
+        @HoldfastLock(key = "orders/#{#id}")
+        @Transactional(rollbackFor = Exception.class)
+        public void clear(long id) {
+            long token = CurrentLock.grant().token();
+            if (db.update("UPDATE orders SET fence = ? WHERE id = ? AND fence <= ?", token, id, token) == 0) {
+                throw new IllegalStateException("the order is missing, or has a later holder");
+            }
+            db.update("UPDATE orders SET items = 0 WHERE id = ?", id);
+        }
+    }
+
+    @Import({OrderService.class, Steps.class})
+    static class Shop extends Plain {
+        @Bean
+        DataSource dataSource() {
+            return new DriverManagerDataSource(System.getProperty("test.postgres"));
+        }
+    }
+
+    @EnableTransactionManagement(order = 0)
+    static class ShopWithAnOrder extends Shop {}
+
+    /** A commit takes 20 ms, so a release that preceded it would let the next holder read the old row. */
+    @BeforeEach
+    void createTable() {
+        db.execute("""
+            DROP TABLE IF EXISTS orders;
+            CREATE TABLE orders (id bigint PRIMARY KEY, items int DEFAULT 0, fence bigint DEFAULT 0);
+            INSERT INTO orders VALUES (0), (1);
+            CREATE OR REPLACE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.02); RETURN NULL; END';
+            CREATE CONSTRAINT TRIGGER slow AFTER UPDATE ON orders INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION slow()
+            """);
+    }
+
+    @AfterEach
+    void stopThreads() {
+        threads.shutdownNow();
+    }
+
+    @Test
+    void twoInstancesLoseNoUpdateWhenTheRaftLeaderIsKilled() throws Exception {
+        try (Cluster cluster = Cluster.raft(); var first = startAt(cluster, Shop.class); var second = startAt(cluster, ShopWithAnOrder.class)) {
+            AtomicIntegerArray added = new AtomicIntegerArray(2);
+            AtomicBoolean stop = new AtomicBoolean();
+            List<Future<?>> workers = new ArrayList<>();
+            for (var instance : List.of(first, second)) {
+                for (int id : List.of(0, 0, 1, 1)) {
+                    workers.add(threads.submit(() -> addItems(instance.getBean(OrderService.class), id, added, stop)));
+                }
+            }
+            awaitProgress(added);
+            cluster.killActive();
+            awaitProgress(added);
+            stop.set(true);
+            for (Future<?> worker : workers) {
+                worker.get();
+            }
+            assertEquals(List.of(added.get(0), added.get(1)), items());
+
+            first.getBean(Steps.class).locked(0, () -> { // another order does not wait for this one
+                for (var instance : List.of(first, second)) {
+                    CompletableFuture.runAsync(() -> instance.getBean(OrderService.class).addItem(1), threads).join();
+                }
+            });
+            assertEquals(added.get(1) + 2, items().get(1));
+        }
+    }
+
+    @Test
+    void rollbackForKeepsALossFromCommittingHalfATransaction() {
+        try (var application = start(Shop.class)) {
+            Holdfast holdfast = application.getBean(Holdfast.class);
+            Steps steps = application.getBean(Steps.class);
+            Callable<?> loss = () -> {
+                threads.execute(() -> server.forceRelease("items"));
+                return new CountDownLatch(1).await(30, TimeUnit.SECONDS);
+            };
+            assertThrows(LockLostException.class, () -> holdfast.withLock("items", grant -> steps.moveItem(loss)));
+            assertEquals(List.of(0, 0), items());
+            assertThrows(LockLostException.class, () -> holdfast.withLock("items", grant -> steps.moveItemWithTheDefaultRule(loss)));
+            assertEquals(List.of(-1, 0), items());
+        }
+    }
+
+    @Test
+    void fencingRefusesAStaleHolder() {
+        try (var application = start(Shop.class)) {
+            db.update("UPDATE orders SET items = 5, fence = id * ?", Long.MAX_VALUE);
+            application.getBean(Steps.class).clear(0);
+            assertThrows(IllegalStateException.class, () -> application.getBean(Steps.class).clear(1));
+            assertEquals(List.of(0, 5), items());
+        }
+    }
+
+    @Test
+    void warnsOnceForEachMethodOfACallersTransaction() {
+        try (var application = start(Shop.class, "logging.level.holdfast=warn")) {
+            Steps steps = application.getBean(Steps.class);
+            OrderService orders = application.getBean(OrderService.class);
+            assertEquals("", logOf(() -> steps.locked(0, () -> orders.addItem(0))));
+            assertTrue(logOf(() -> steps.locked(0, () -> orders.addItem(1))).contains("OrderService.addItem: the caller's transaction"));
+            assertEquals("", logOf(() -> steps.locked(0, () -> orders.addItem(1))));
+            assertTrue(logOf(() -> steps.locked(0, () -> steps.clear(1))).contains("Steps.clear: the caller's transaction"));
+        }
+    }
+
+    private static ConfigurableApplicationContext startAt(Cluster cluster, Class<?> source) {
+        return start(source, Map.of("HOLDFAST_AUTH_TOKEN", Cluster.TOKEN), "holdfast.addresses=" + String.join(",", cluster.addresses()));
+    }
+
+    private static void addItems(OrderService orders, int id, AtomicIntegerArray added, AtomicBoolean stop) {
+        while (!stop.get()) {
+            try {
+                orders.addItem(id);
+                added.incrementAndGet(id);
+            } catch (NotAcquiredException | NoActiveException ignored) {
+                // An election can outlast the wait. The method has not run, which the final count shows.
+            }
+        }
+    }
+
+    private static void awaitProgress(AtomicIntegerArray added) {
+        int goal = Math.max(added.get(0), added.get(1)) + 15;
+        await("more items", () -> Math.min(added.get(0), added.get(1)) >= goal);
+    }
+
+    private List<Integer> items() {
+        return db.queryForList("SELECT items FROM orders ORDER BY id", Integer.class);
+    }
+}
