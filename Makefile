@@ -171,7 +171,6 @@ bench-cost: ## instructions per lock, beside a release; needs valgrind
 
 .PHONY: figures
 figures: compare bench-cost bench-raft bench-redis-proxy bench-crowds bench-java ## all published benchmarks; needs an idle machine
-	go test ./cmd/holdfast/internal/bench -run '^$$' -bench Gateway -benchtime 2s -count 3
 	go -C bench run ./raft -parts=memory,endurance
 	TEST_ALONE=1 go test ./internal/test/e2e -run '^TestAttacks$$' -count=1 -v
 	tools/replication.sh
