@@ -26,6 +26,7 @@ var guideScenarios = map[string]func(*testing.T, *reader){
 	"leader-election.md": followLeaderElection,
 	"readers-writer.md":  followReadersAndWriter,
 	"service.md":         followService,
+	"spring.md":          followSpring,
 }
 
 // Each guide has a scenario that runs all its blocks. Go samples are only compiled, by

@@ -30,7 +30,6 @@ import org.junit.platform.commons.support.ReflectionSupport;
 @Execution(ExecutionMode.CONCURRENT)
 class ReadmeTest {
     private static final Pattern SAMPLE = Pattern.compile("```java\\R(.*?)```", Pattern.DOTALL);
-    private static final String SPRING_TEST = "@SpringBootTest";
     private static final String CLASS_PATH = System.getProperty("java.class.path");
 
     /** The class of each sample, in the order of the page. */
@@ -63,7 +62,7 @@ class ReadmeTest {
 
     @BeforeAll
     static void compile() throws IOException {
-        List<String> samples = samples().filter(sample -> !sample.startsWith(SPRING_TEST)).toList();
+        List<String> samples = samples().toList();
         assertEquals(CLASSES.size(), samples.size(), "samples");
         List<String> arguments = new ArrayList<>(List.of("-proc:none", "-classpath", CLASS_PATH));
         for (int i = 0; i < samples.size(); i++) {
@@ -103,7 +102,7 @@ class ReadmeTest {
         start();
         expect("NoActiveException", "Report");
         expect("503 returned", "Request");
-        expect("returned", "Job");
+        expect("NoActiveException", "Job");
         node.thaw(0);
         expect("work", "Leader", "View");
     }
@@ -133,7 +132,7 @@ class ReadmeTest {
         KEYS.values().forEach(node::forceRelease);
         expect("work interrupted LockLostException", "Report");
         expect("work interrupted 500 returned", "Request");
-        expect("work interrupted returned", "Job");
+        expect("work interrupted LockLostException", "Job");
         expect("work interrupted work", "Leader");
         endWork();
         expect("work LockLostException", "View");
@@ -157,13 +156,6 @@ class ReadmeTest {
             Class<?> test = loader.loadClass("ReportTest");
             ReflectionSupport.invokeMethod(test.getDeclaredMethod("lostLock", TestServer.class), ReflectionSupport.newInstance(test), server);
         }
-    }
-
-    /** The example's build runs it. */
-    @Test
-    void sampleOfASpringTestIsThatOfTheExample() throws IOException {
-        String example = Files.readString(Path.of("../example/src/test/java/example/ReportJobTest.java"));
-        assertEquals(List.of(example.substring(example.indexOf(SPRING_TEST))), samples().filter(sample -> sample.startsWith(SPRING_TEST)).toList());
     }
 
     private static Stream<String> samples() throws IOException {
