@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"holdfast/internal/test/harness"
@@ -33,6 +34,10 @@ func followGitHubStep(t *testing.T, r *reader, host string) {
 	_, command, _ := strings.Cut(step, "run: ")
 	r.start("export CODE=3\n" + script + command).expectExit(3)
 	r.start("export CODE=0\n" + script + command).expectExit(0)
+
+	// run passes a SIGINT to the script alone, as this make does.
+	r.writeFile("make", "#!/bin/sh\nkill -INT $PPID\n")
+	r.start(script + command).expectExit(128 + int(syscall.SIGINT))
 }
 
 // writeTimerFiles writes the cron guide's units, for a user that exists, and the commands that enable them.
