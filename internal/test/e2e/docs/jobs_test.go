@@ -57,6 +57,23 @@ func verifyTimerUnits(t *testing.T, r *reader) {
 	}
 }
 
+// No test can wait for the holds of the five-minute jobs, so this one reads them: most of the period,
+// and a limit for a job that hangs.
+func TestScheduledSamplesHaveBothHolds(t *testing.T) {
+	for _, s := range []struct{ page, block, minimum, maximum string }{
+		{"docs/guides/cron.md", "*/5 ", "--hold-at-least 4m ", "--max-hold 1h "},
+		{"docs/guides/cron.md", "[Service]", "--hold-at-least 4m ", "--max-hold 1h "},
+		{"docs/reference/clients.md", "hold_at_least", "hold_at_least=240,", "max_hold=3600,"},
+		{"docs/reference/client-go.md", "WithHoldAtLeast", "WithHoldAtLeast(4*time.Minute)", "WithMaxHold(time.Hour)"},
+		{"clients/js/README.md", "setInterval", "holdAtLeastMs: 240_000,", "maxHoldMs: 3_600_000 "},
+	} {
+		text := newReader(t, filepath.Join(repoRoot, s.page)).block(s.block)
+		if !strings.Contains(text, s.minimum) || !strings.Contains(text, s.maximum) {
+			t.Errorf("%s: want %q and %q in\n%s", s.page, s.minimum, s.maximum, text)
+		}
+	}
+}
+
 func TestTimerUnderSystemd(t *testing.T) {
 	t.Parallel()
 	harness.FullTier(t)

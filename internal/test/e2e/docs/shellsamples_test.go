@@ -97,6 +97,7 @@ func TestShellSamples(t *testing.T) {
 			for name, check := range map[string]func(*shellTrial){
 				"success":           (*shellTrial).succeed,
 				"failing work":      (*shellTrial).fail,
+				"lost lock":         (*shellTrial).loseLock,
 				"busy key":          (*shellTrial).findKeyBusy,
 				"cancelled waiting": (*shellTrial).cancelWait,
 				"cancelled working": (*shellTrial).cancelWork,
@@ -169,6 +170,13 @@ func (s *shellTrial) expectEnd(p *terminal, succeeded, worked bool) {
 func (s *shellTrial) succeed() { s.expectEnd(s.run("exit 0"), true, true) }
 
 func (s *shellTrial) fail() { s.expectEnd(s.run("exit 3"), false, true) }
+
+// A sample that releases by fencing token learns of a loss only from that release.
+func (s *shellTrial) loseLock() {
+	if s.has("holdfast release|v1/release") {
+		s.expectEnd(s.run("holdfast force-release "+s.key+" --http "+s.node.HTTPAddr+" --reason test --yes; exit 0"), false, true)
+	}
+}
 
 func (s *shellTrial) findKeyBusy() {
 	if !s.tries() && !s.has(`wait|SECONDS \+ 600`) {
