@@ -83,6 +83,7 @@ func TestRedisProxySamples(t *testing.T) {
 	script := r.block("locks.eval")
 	p := r.run("def write_report(): rebuild(0)", r.block("from_url", "127.0.0.1:6380", addr), script, script)
 	p.expect("^working").send("return").expect("^working").send("return").expect("^working")
+	r.run(`import redis; locks = redis.Redis.from_url("redis://`+addr+`")`, script).expect("^RuntimeError: the key is busy").expectExit(1)
 	r.start("holdfast force-release redis/0/nightly-report --reason test --yes").expectExit(0)
 	p.send("return").expect("^RuntimeError: the lock was lost").expectExit(1)
 	r.checkSamplesUsed()
