@@ -16,7 +16,8 @@ func TestDeployCancelled(t *testing.T) {
 	t.Parallel()
 	native, http := startNode(t)
 	dir := t.TempDir()
-	path := installScript(t, "ssh", `echo down; while [ -d "$DIR" ] && [ ! -e "$DIR/up" ]; do sleep 0.05; done; echo host is up`)
+	// A terminal that closes sends SIGHUP to ssh too.
+	path := installScript(t, "ssh", `kill -HUP $$; echo down; while [ -d "$DIR" ] && [ ! -e "$DIR/up" ]; do sleep 0.05; done; echo host is up`)
 	p := startProcess(t, []string{path, "HOLDFAST_ADDRS=" + native, "DIR=" + dir}, "deploy/deploy.sh", "a", "b", "c")
 	queued := func() bool {
 		return len(callAPI(t, "GET", "http://"+http+"/v1/lock", url.Values{"key": {"restarts"}}).Waiters) > 0

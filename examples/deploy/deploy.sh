@@ -13,7 +13,7 @@ trap 'kill $(jobs -p) 2>/dev/null || true; wait; exit 1' HUP INT TERM
 
 restarts=()
 for host in "$@"; do
-    holdfast run restarts --slots 2 --wait 30m -- sh -c 'trap "" TERM; exec "$@"' - ssh "$host" sudo systemctl restart shop &
+    holdfast run restarts --slots 2 --wait 30m -- sh -c 'trap "" HUP TERM; exec "$@"' - ssh "$host" sudo systemctl restart shop &
     restarts+=($!)
 done
 
