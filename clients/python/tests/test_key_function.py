@@ -75,6 +75,7 @@ class KeyFunction(NodeTest, unittest.IsolatedAsyncioTestCase):
 
         @task_lock
         async def task(order_id):
+            self.assertTrue(await task_lock.locked())
             return await asyncio.to_thread(report, task_lock)
 
         keys = await asyncio.gather(task(1), task(2), asyncio.to_thread(thread, 3), asyncio.to_thread(thread, 4))
@@ -96,7 +97,7 @@ class KeyFunction(NodeTest, unittest.IsolatedAsyncioTestCase):
         @lock
         def ship(order_id, *others):
             held = ship(*others) if others else self.held()
-            self.assertEqual((lock.key, lock.held), (f"orders/{order_id}", True))
+            self.assertEqual((lock.key, lock.held, lock.locked()), (f"orders/{order_id}", True, True))
             return held
 
         self.assertEqual(ship(1, 2), [1, 2])
