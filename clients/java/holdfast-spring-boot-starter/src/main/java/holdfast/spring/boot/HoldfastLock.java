@@ -27,6 +27,8 @@ public @interface HoldfastLock {
      * The key, such as <code>orders/#{#order.id}</code>. Its SpEL parts can use each parameter by its name, or by its position as
      * {@code #p0}. A part that is null, names no parameter or has no {@code toString} of its own fails the call with
      * {@code IllegalArgumentException}. The property {@code holdfast.key-prefix} does not apply.
+     *
+     * <p>A null must not reach {@code +} or a method either, so give a default with {@code ?:}. A part may be evaluated more than once.
      */
     String key();
 

@@ -3,9 +3,7 @@ package holdfast.spring.boot;
 import org.springframework.aop.config.AopConfigUtils;
 import org.springframework.beans.factory.config.BeanDefinition;
 import org.springframework.beans.factory.support.BeanDefinitionRegistry;
-import org.springframework.beans.factory.support.DefaultListableBeanFactory;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
-import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Import;
 import org.springframework.context.annotation.ImportBeanDefinitionRegistrar;
@@ -16,21 +14,21 @@ import org.springframework.core.type.AnnotationMetadata;
 @AutoConfiguration
 @Import(HoldfastLockAutoConfiguration.Proxies.class)
 public final class HoldfastLockAutoConfiguration {
-    private static final String ADVISOR = "holdfast.spring.boot.lockAdvisor";
+    static final String ADVISOR = "holdfast.spring.boot.lockAdvisor";
 
     HoldfastLockAutoConfiguration() {}
 
     @Bean(ADVISOR)
     @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
-    static LockAdvisor lockAdvisor(ApplicationContext context) {
-        return new LockAdvisor(context);
+    static LockAdvisor lockAdvisor() {
+        return new LockAdvisor();
     }
 
-    /** It gets the advisor by name, because a search by type could create the application's factory beans early. */
+    /** Neither bean has parameters, because autowiring them would create the application's factory beans early. */
     @Bean("holdfast.spring.boot.lockValidator")
     @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
-    static LockValidator lockValidator(ApplicationContext context) {
-        return new LockValidator((DefaultListableBeanFactory) context.getAutowireCapableBeanFactory(), context.getBean(ADVISOR, LockAdvisor.class));
+    static LockValidator lockValidator() {
+        return new LockValidator();
     }
 
     /** Boot enables proxies only with its default {@code spring.aop} properties. */

@@ -14,6 +14,7 @@ import org.jspecify.annotations.Nullable;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.aop.support.StaticMethodMatcherPointcutAdvisor;
 import org.springframework.context.ApplicationContext;
+import org.springframework.context.ApplicationContextAware;
 import org.springframework.core.Ordered;
 import org.springframework.core.annotation.MergedAnnotation;
 import org.springframework.core.annotation.MergedAnnotations;
@@ -22,17 +23,21 @@ import org.springframework.util.ReflectionUtils;
 
 /** Finds the {@link HoldfastLock} methods, and intercepts them. Spring creates advisors early, so it depends on no bean. */
 @SuppressWarnings("serial") // it is never serialized
-final class LockAdvisor extends StaticMethodMatcherPointcutAdvisor {
+final class LockAdvisor extends StaticMethodMatcherPointcutAdvisor implements ApplicationContextAware {
     private static final String TRANSACTION_ADVISOR = "org.springframework.transaction.config.internalTransactionAdvisor";
 
-    private final ApplicationContext context;
+    @SuppressWarnings("NullAway.Init")
+    private ApplicationContext context;
     private final Map<Class<?>, Map<Method, LockedMethod>> byClass = new ConcurrentHashMap<>();
-    private volatile @Nullable Holdfast client;
 
-    LockAdvisor(ApplicationContext context) {
-        this.context = context;
+    LockAdvisor() {
         setClassFilter(type -> !methodsOf(type).isEmpty());
         setAdvice((MethodInterceptor) this::invoke);
+    }
+
+    @Override
+    public void setApplicationContext(ApplicationContext context) {
+        this.context = context;
     }
 
     @Override
@@ -50,12 +55,8 @@ final class LockAdvisor extends StaticMethodMatcherPointcutAdvisor {
         return context.containsBean(TRANSACTION_ADVISOR) ? context.getBean(TRANSACTION_ADVISOR, Ordered.class).getOrder() : LOWEST_PRECEDENCE;
     }
 
-    /** It is kept, because the context gives out no beans during its shutdown. */
     Holdfast client() {
-        if (client == null) {
-            client = context.getBean(Holdfast.class);
-        }
-        return client;
+        return context.getBean(Holdfast.class);
     }
 
     /** Throws if one of them is invalid. */

@@ -8,21 +8,17 @@ import org.springframework.aop.framework.autoproxy.AbstractAdvisorAutoProxyCreat
 import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
-import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.beans.factory.config.SmartInstantiationAwareBeanPostProcessor;
 import org.springframework.beans.factory.support.DefaultListableBeanFactory;
 import org.springframework.core.PriorityOrdered;
 
 /** Fails the start if a {@link HoldfastLock} method would not be locked as promised, even that of a lazy bean. */
+@SuppressWarnings("NullAway.Init")
 final class LockValidator implements BeanFactoryPostProcessor, PriorityOrdered, SmartInitializingSingleton {
-    private final DefaultListableBeanFactory beans;
-    private final LockAdvisor advisor;
+    private DefaultListableBeanFactory beans;
+    private LockAdvisor advisor;
     private final Map<String, Class<?>> created = new ConcurrentHashMap<>(); // the beans that have locked methods
-
-    LockValidator(DefaultListableBeanFactory beans, LockAdvisor advisor) {
-        this.beans = beans;
-        this.advisor = advisor;
-    }
 
     @Override
     public int getOrder() {
@@ -32,7 +28,15 @@ final class LockValidator implements BeanFactoryPostProcessor, PriorityOrdered, 
     /** A post-processor that is a bean would miss the beans that are created too early for a proxy. */
     @Override
     public void postProcessBeanFactory(ConfigurableListableBeanFactory factory) {
-        factory.addBeanPostProcessor(new BeanPostProcessor() {
+        beans = (DefaultListableBeanFactory) factory;
+        advisor = factory.getBean(HoldfastLockAutoConfiguration.ADVISOR, LockAdvisor.class);
+        factory.addBeanPostProcessor(new SmartInstantiationAwareBeanPostProcessor() {
+            @Override
+            public Object getEarlyBeanReference(Object bean, String name) {
+                advisor.methodsOf(bean.getClass()).values().forEach(LockedMethod::checkInCircularReference);
+                return bean;
+            }
+
             @Override
             public Object postProcessBeforeInitialization(Object bean, String name) {
                 for (LockedMethod method : advisor.methodsOf(bean.getClass()).values()) {
@@ -59,6 +63,9 @@ final class LockValidator implements BeanFactoryPostProcessor, PriorityOrdered, 
     private void check(String name, Class<?> type) {
         for (LockedMethod method : advisor.methodsOf(type).values()) {
             method.checkWith(advisor::client);
+            if (beans.containsBeanDefinition(name)) {
+                method.checkWith(beans.getMergedBeanDefinition(name));
+            }
             method.require(advisor.transactionOrder() != HIGHEST_PRECEDENCE,
                     "the lock must precede the transaction, so the order of @EnableTransactionManagement must not be HIGHEST_PRECEDENCE");
             Object bean = beans.getSingleton(name);

@@ -61,7 +61,7 @@ record LockedCall(LockedMethod method, FencedLock lock, MethodInvocation call) {
         }
         boolean warned = method.warnedOfTransaction.getAndSet(true);
         if (!warned) {
-            LOG.warn(method.name + ": the caller's transaction is already open, so the lock is released before the commit, "
+            LOG.warn(method.name + ": the caller's transaction is already open, so the lock may be released before the commit, "
                     + "and the next holder can read old data; take the lock outside that transaction");
         }
     }

@@ -16,36 +16,45 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
+import org.springframework.beans.factory.DisposableBean;
+import org.springframework.beans.factory.InitializingBean;
+import org.springframework.beans.factory.config.BeanDefinition;
 import org.springframework.boot.convert.DurationStyle;
 import org.springframework.core.ReactiveAdapterRegistry;
 import org.springframework.core.ResolvableType;
 import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.core.annotation.MergedAnnotation;
+import org.springframework.core.annotation.MergedAnnotations;
 import org.springframework.core.env.Environment;
 import org.springframework.scheduling.annotation.Async;
+import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.util.ClassUtils;
 
 /** A {@link HoldfastLock} method of one class, with its validated attributes. Every error names the method. */
 final class LockedMethod {
-    /** Spring's registry knows these only if Reactor is present. */
-    private static final Set<String> REACTIVE_TYPES = Set.of("java.util.concurrent.Flow$Publisher", "org.reactivestreams.Publisher",
-            "kotlinx.coroutines.flow.Flow", "kotlinx.coroutines.Job");
+    /** Reactive types that Spring's registry knows only with Reactor, and the results that Spring MVC completes later. */
+    private static final Set<String> DEFERRED_TYPES = Set.of("java.util.concurrent.Flow$Publisher", "org.reactivestreams.Publisher",
+            "kotlinx.coroutines.flow.Flow", "kotlinx.coroutines.Job", "java.util.concurrent.Callable",
+            "org.springframework.web.context.request.async.DeferredResult", "org.springframework.web.context.request.async.WebAsyncTask");
+    private static final String LIFECYCLE = "a proxy cannot intercept an init or destroy method; call another bean, or use an ApplicationRunner";
 
     final String name;
     final Duration maxWait;
     final AtomicBoolean warnedOfTransaction = new AtomicBoolean();
 
+    private final Method method;
     private final MergedAnnotation<HoldfastLock> annotation;
     private final Environment environment;
     private final KeyTemplate key;
     private final LockOptions options;
 
     LockedMethod(Class<?> type, Method method, MergedAnnotation<HoldfastLock> annotation, Environment environment) {
+        this.method = method;
         this.annotation = annotation;
         this.environment = environment;
         name = "@HoldfastLock on " + ClassUtils.getQualifiedMethodName(method, type);
-        checkInterceptable(type, method);
-        checkEndsWithItsWork(type, method);
+        checkInterceptable(type);
+        checkEndsWithItsWork(type);
         Method annotated = (Method) Objects.requireNonNull(annotation.getSource()); // an override may rename the parameters
         key = attribute("key", text -> new KeyTemplate(text, annotated));
         maxWait = attribute("maxWait", DurationStyle::detectAndParse);
@@ -65,13 +74,23 @@ final class LockedMethod {
         explained("key", () -> client.lock(key.example(), options));
     }
 
+    void checkWith(BeanDefinition bean) {
+        require(!isCallback(bean.getInitMethodName()) && !isCallback(bean.getDestroyMethodName()), LIFECYCLE);
+    }
+
+    /** Such a bean's jobs and listeners are registered without its proxy. Kafka's, JMS's and RabbitMQ's listeners are message mappings. */
+    void checkInCircularReference() {
+        require(!has(Scheduled.class.getName()) && !has("org.springframework.messaging.handler.annotation.MessageMapping"),
+                "a job or listener bypasses the proxy of a bean in a circular reference; inject the bean with @Lazy");
+    }
+
     void require(boolean condition, String problem) {
         if (!condition) {
             throw new IllegalStateException(name + ": " + problem);
         }
     }
 
-    private void checkInterceptable(Class<?> type, Method method) {
+    private void checkInterceptable(Class<?> type) {
         int modifiers = method.getModifiers();
         require(!Modifier.isPrivate(modifiers) && !Modifier.isStatic(modifiers), "a proxy cannot intercept a private or static method");
         boolean isFinal = Modifier.isFinal(modifiers) || Modifier.isFinal(type.getModifiers());
@@ -79,9 +98,20 @@ final class LockedMethod {
         boolean samePackage = method.getDeclaringClass().getPackageName().equals(type.getPackageName());
         require(samePackage || Modifier.isPublic(modifiers) || Modifier.isProtected(modifiers),
                 "a proxy cannot intercept a package-private method of another package");
+        require(!has("jakarta.annotation.PostConstruct") && !has("jakarta.annotation.PreDestroy"), LIFECYCLE);
+        require(!(InitializingBean.class.isAssignableFrom(type) && isCallback("afterPropertiesSet")), LIFECYCLE);
+        require(!(DisposableBean.class.isAssignableFrom(type) && isCallback("destroy")), LIFECYCLE);
     }
 
-    private void checkEndsWithItsWork(Class<?> type, Method method) {
+    private boolean has(String annotationType) {
+        return MergedAnnotations.from(method, MergedAnnotations.SearchStrategy.TYPE_HIERARCHY).isPresent(annotationType);
+    }
+
+    private boolean isCallback(@Nullable String methodName) {
+        return method.getName().equals(methodName) && method.getParameterCount() == 0;
+    }
+
+    private void checkEndsWithItsWork(Class<?> type) {
         String consequence = ", so the lock would end before its work; use Holdfast.withLockAsync";
         boolean suspends = Arrays.stream(method.getParameterTypes()).anyMatch(each -> each.getName().equals("kotlin.coroutines.Continuation"));
         require(!suspends, "it is a suspend function" + consequence);
@@ -90,13 +120,13 @@ final class LockedMethod {
             boolean async = AnnotatedElementUtils.hasAnnotation(method, Async.class) || AnnotatedElementUtils.hasAnnotation(type, Async.class);
             require(async, "it returns a future without @Async" + consequence);
         } else {
-            require(!isReactive(result), "it returns a reactive type" + consequence);
+            require(!isDeferred(result), "it returns a reactive or deferred type" + consequence);
         }
     }
 
-    private static boolean isReactive(Class<?> type) {
-        return REACTIVE_TYPES.contains(type.getName()) || ReactiveAdapterRegistry.getSharedInstance().getAdapter(type) != null
-                || Arrays.stream(type.getInterfaces()).anyMatch(LockedMethod::isReactive);
+    private static boolean isDeferred(Class<?> type) {
+        return DEFERRED_TYPES.contains(type.getName()) || ReactiveAdapterRegistry.getSharedInstance().getAdapter(type) != null
+                || Arrays.stream(type.getInterfaces()).anyMatch(LockedMethod::isDeferred);
     }
 
     private <T> T attribute(String attribute, Function<String, T> parse) {

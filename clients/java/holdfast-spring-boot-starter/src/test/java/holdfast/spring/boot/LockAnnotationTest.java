@@ -51,7 +51,7 @@ class LockAnnotationTest extends ApplicationTestBase {
             return work.call();
         }
 
-        @HoldfastLock(key = "orders/#{#id}", lease = "${lease:10m}")
+        @HoldfastLock(key = "orders/#{#id}", lease = "${lease:10m}", maxHold = "1h")
         Duration waiting(String id) {
             return CurrentLock.grant().remaining();
         }

@@ -6,8 +6,10 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.testing.Cluster;
+import jakarta.annotation.PostConstruct;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Future;
 import java.util.concurrent.SubmissionPublisher;
@@ -19,14 +21,21 @@ import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.beans.factory.DisposableBean;
+import org.springframework.beans.factory.FactoryBean;
+import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
+import org.springframework.beans.factory.support.BeanDefinitionBuilder;
+import org.springframework.beans.factory.support.BeanDefinitionRegistry;
 import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
 import org.springframework.boot.autoconfigure.aop.AopAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.context.annotation.Bean;
+import org.springframework.context.support.PropertySourcesPlaceholderConfigurer;
 import org.springframework.core.NestedExceptionUtils;
 import org.springframework.core.Ordered;
+import org.springframework.messaging.handler.annotation.MessageMapping;
 import org.springframework.scheduling.annotation.Async;
+import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.transaction.annotation.EnableTransactionManagement;
 import reactor.core.publisher.Mono;
 
@@ -117,6 +126,53 @@ class LockStartTest extends ApplicationTestBase {
 
     static class Staged extends Returning<CompletionStage<String>> {}
 
+    static class Calling extends Returning<Callable<String>> {}
+
+    static class Seeding {
+        @PostConstruct
+        @HoldfastLock(key = "k")
+        void work() {}
+    }
+
+    static class Disposing implements DisposableBean {
+        @Override
+        @HoldfastLock(key = "k")
+        public void destroy() {}
+    }
+
+    static class InitMethod {
+        @Bean(initMethod = "work")
+        Returning<String> seeding() {
+            return new Returning<>();
+        }
+    }
+
+    static class Circular extends Implementation {
+        @Autowired
+        Circular self;
+    }
+
+    static class CircularJob extends Circular {
+        @Scheduled(fixedDelay = 1000)
+        @HoldfastLock(key = "k")
+        void work() {}
+    }
+
+    static class CircularListener extends Circular {
+        @MessageMapping
+        @HoldfastLock(key = "k")
+        void work() {}
+    }
+
+    /** Without a type argument, Spring must create it to learn its type. */
+    @SuppressWarnings("rawtypes")
+    record UrlFactory(String getObject) implements FactoryBean {
+        @Override
+        public Class<?> getObjectType() {
+            return String.class;
+        }
+    }
+
     @Async
     static class AsyncClass extends Deferred {}
 
@@ -181,6 +237,8 @@ class LockStartTest extends ApplicationTestBase {
                 Arguments.of(Lease.class, "lease: "),
                 Arguments.of(MaxHold.class, "maxHold: "),
                 Arguments.of(Suspending.class, "suspend"),
+                Arguments.of(Seeding.class, "init or destroy method"),
+                Arguments.of(Calling.class, "reactive or deferred"),
                 Arguments.of(Reactor.class, "reactive"),
                 Arguments.of(Publishing.class, "reactive"),
                 Arguments.of(Deferred.class, "without @Async"),
@@ -203,6 +261,31 @@ class LockStartTest extends ApplicationTestBase {
     }
 
     @Test
+    void lifecycleMethodFailsTheStart() {
+        assertFails(Returning.class, "init or destroy method", with(InitMethod.class));
+        String message = assertThrows(RuntimeException.class, with(Disposing.class)::run).getMessage();
+        assertTrue(message.contains("Disposing.destroy: a proxy cannot intercept an init or destroy method"), message);
+    }
+
+    @Test
+    void circularReferenceFailsOnlyAJobOrListener() {
+        assertFails(CircularJob.class, "circular reference", with(CircularJob.class).allowCircularReferences(true));
+        assertFails(CircularListener.class, "circular reference", with(CircularListener.class).allowCircularReferences(true));
+        try (var application = with(Circular.class).allowCircularReferences(true).run()) {
+            assertEquals("handlers/1", application.getBean(Circular.class).work("1"));
+        }
+    }
+
+    @Test
+    void createsNoFactoryBeanBeforeItsPlaceholdersAreResolved() {
+        var factory = BeanDefinitionBuilder.genericBeanDefinition(UrlFactory.class).addConstructorArgValue("${url}").getBeanDefinition();
+        try (var application = with(PropertySourcesPlaceholderConfigurer.class).properties("url=real")
+                .initializers(context -> ((BeanDefinitionRegistry) context).registerBeanDefinition("url", factory)).run()) {
+            assertEquals("real", application.getBean("url"));
+        }
+    }
+
+    @Test
     void validBeansStart() {
         assertDoesNotThrow(() -> with(AsyncClass.class).run().close());
         assertDoesNotThrow(() -> with(EarlyUser.class, TransactionFirst.class)
@@ -222,6 +305,7 @@ class LockStartTest extends ApplicationTestBase {
     @Test
     void firstCallMayComeDuringTheShutdown() {
         var application = with(Implementation.class, LateUser.class).run();
+        application.getBeanFactory().registerDependentBean("lockStartTest.LateUser", "holdfast"); // the client's bean is destroyed first
         List<String> keys = application.getBean(LateUser.class).keys();
         application.close();
         assertEquals(List.of("handlers/late"), keys);
