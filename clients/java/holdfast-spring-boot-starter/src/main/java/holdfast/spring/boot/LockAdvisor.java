@@ -29,6 +29,7 @@ final class LockAdvisor extends StaticMethodMatcherPointcutAdvisor implements Ap
     @SuppressWarnings("NullAway.Init")
     private ApplicationContext context;
     private final Map<Class<?>, Map<Method, LockedMethod>> byClass = new ConcurrentHashMap<>();
+    private volatile @Nullable Holdfast client;
 
     LockAdvisor() {
         setClassFilter(type -> !methodsOf(type).isEmpty());
@@ -55,8 +56,12 @@ final class LockAdvisor extends StaticMethodMatcherPointcutAdvisor implements Ap
         return context.containsBean(TRANSACTION_ADVISOR) ? context.getBean(TRANSACTION_ADVISOR, Ordered.class).getOrder() : LOWEST_PRECEDENCE;
     }
 
+    /** It is kept, because reentrancy needs one client even if its bean is a prototype. */
     Holdfast client() {
-        return context.getBean(Holdfast.class);
+        if (client == null) {
+            client = context.getBean(Holdfast.class);
+        }
+        return client;
     }
 
     /** Throws if one of them is invalid. */

@@ -42,6 +42,7 @@ final class LockValidator implements BeanFactoryPostProcessor, PriorityOrdered, 
                 for (LockedMethod method : advisor.methodsOf(bean.getClass()).values()) {
                     method.require(beans.getBeanPostProcessors().stream().anyMatch(AbstractAdvisorAutoProxyCreator.class::isInstance),
                             "the bean is created too early for a proxy; inject it into post-processors with @Lazy");
+                    checkDefinition(name, bean.getClass(), method); // before an init method runs
                     created.put(name, bean.getClass());
                 }
                 return bean;
@@ -60,12 +61,16 @@ final class LockValidator implements BeanFactoryPostProcessor, PriorityOrdered, 
         }
     }
 
+    private void checkDefinition(String name, Class<?> type, LockedMethod method) {
+        if (beans.containsBeanDefinition(name)) {
+            method.checkWith(beans.getMergedBeanDefinition(name), type);
+        }
+    }
+
     private void check(String name, Class<?> type) {
         for (LockedMethod method : advisor.methodsOf(type).values()) {
             method.checkWith(advisor::client);
-            if (beans.containsBeanDefinition(name)) {
-                method.checkWith(beans.getMergedBeanDefinition(name));
-            }
+            checkDefinition(name, type, method);
             method.require(advisor.transactionOrder() != HIGHEST_PRECEDENCE,
                     "the lock must precede the transaction, so the order of @EnableTransactionManagement must not be HIGHEST_PRECEDENCE");
             Object bean = beans.getSingleton(name);

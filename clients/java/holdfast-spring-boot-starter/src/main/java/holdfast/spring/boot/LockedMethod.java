@@ -19,6 +19,7 @@ import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.InitializingBean;
 import org.springframework.beans.factory.config.BeanDefinition;
+import org.springframework.beans.factory.support.AbstractBeanDefinition;
 import org.springframework.boot.convert.DurationStyle;
 import org.springframework.core.ReactiveAdapterRegistry;
 import org.springframework.core.ResolvableType;
@@ -74,8 +75,13 @@ final class LockedMethod {
         explained("key", () -> client.lock(key.example(), options));
     }
 
-    void checkWith(BeanDefinition bean) {
-        require(!isCallback(bean.getInitMethodName()) && !isCallback(bean.getDestroyMethodName()), LIFECYCLE);
+    void checkWith(BeanDefinition bean, Class<?> type) {
+        String destroy = bean.getDestroyMethodName();
+        require(!isCallback(bean.getInitMethodName()) && !isCallback(destroy), LIFECYCLE);
+        boolean inferred = AbstractBeanDefinition.INFER_METHOD.equals(destroy) || (destroy == null && AutoCloseable.class.isAssignableFrom(type));
+        if (inferred && !bean.isPrototype() && !DisposableBean.class.isAssignableFrom(type) && Modifier.isPublic(method.getModifiers())) {
+            require(!isCallback(ClassUtils.hasMethod(type, "close") ? "close" : "shutdown"), LIFECYCLE);
+        }
     }
 
     /** Such a bean's jobs and listeners are registered without its proxy. Kafka's, JMS's and RabbitMQ's listeners are message mappings. */
@@ -126,7 +132,8 @@ final class LockedMethod {
 
     private static boolean isDeferred(Class<?> type) {
         return DEFERRED_TYPES.contains(type.getName()) || ReactiveAdapterRegistry.getSharedInstance().getAdapter(type) != null
-                || Arrays.stream(type.getInterfaces()).anyMatch(LockedMethod::isDeferred);
+                || Arrays.stream(type.getInterfaces()).anyMatch(LockedMethod::isDeferred)
+                || (type.getSuperclass() != null && isDeferred(type.getSuperclass()));
     }
 
     private <T> T attribute(String attribute, Function<String, T> parse) {

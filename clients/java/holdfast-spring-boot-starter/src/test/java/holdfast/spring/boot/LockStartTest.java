@@ -2,9 +2,12 @@ package holdfast.spring.boot;
 
 import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assertions.fail;
 
+import holdfast.Holdfast;
 import holdfast.testing.Cluster;
 import jakarta.annotation.PostConstruct;
 import java.util.List;
@@ -30,6 +33,7 @@ import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
 import org.springframework.boot.autoconfigure.aop.AopAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Scope;
 import org.springframework.context.support.PropertySourcesPlaceholderConfigurer;
 import org.springframework.core.NestedExceptionUtils;
 import org.springframework.core.Ordered;
@@ -126,7 +130,11 @@ class LockStartTest extends ApplicationTestBase {
 
     static class Staged extends Returning<CompletionStage<String>> {}
 
-    static class Calling extends Returning<Callable<String>> {}
+    abstract static class Task implements Callable<String> {}
+
+    abstract static class SubTask extends Task {}
+
+    static class Calling extends Returning<SubTask> {}
 
     static class Seeding {
         @PostConstruct
@@ -140,10 +148,31 @@ class LockStartTest extends ApplicationTestBase {
         public void destroy() {}
     }
 
+    static class Closing implements AutoCloseable {
+        @Override
+        @HoldfastLock(key = "k")
+        public void close() {}
+    }
+
+    static class Migration {
+        @HoldfastLock(key = "k")
+        void work() {
+            fail("it has run");
+        }
+    }
+
     static class InitMethod {
         @Bean(initMethod = "work")
-        Returning<String> seeding() {
-            return new Returning<>();
+        Migration migration() {
+            return new Migration();
+        }
+    }
+
+    static class PrototypeClient {
+        @Bean
+        @Scope("prototype")
+        Holdfast client() {
+            return server.builder().build();
         }
     }
 
@@ -262,9 +291,18 @@ class LockStartTest extends ApplicationTestBase {
 
     @Test
     void lifecycleMethodFailsTheStart() {
-        assertFails(Returning.class, "init or destroy method", with(InitMethod.class));
-        String message = assertThrows(RuntimeException.class, with(Disposing.class)::run).getMessage();
-        assertTrue(message.contains("Disposing.destroy: a proxy cannot intercept an init or destroy method"), message);
+        assertFails(Migration.class, "init or destroy method", with(InitMethod.class));
+        for (Class<?> type : List.of(Disposing.class, Closing.class)) {
+            String message = assertThrows(RuntimeException.class, with(type)::run).getMessage();
+            assertTrue(message.contains("init or destroy method"), message);
+        }
+    }
+
+    @Test
+    void allCallsShareOneClient() {
+        try (var application = with(PrototypeClient.class).run(); Holdfast first = application.getBean(LockAdvisor.class).client()) {
+            assertSame(first, application.getBean(LockAdvisor.class).client());
+        }
     }
 
     @Test
@@ -279,7 +317,7 @@ class LockStartTest extends ApplicationTestBase {
     @Test
     void createsNoFactoryBeanBeforeItsPlaceholdersAreResolved() {
         var factory = BeanDefinitionBuilder.genericBeanDefinition(UrlFactory.class).addConstructorArgValue("${url}").getBeanDefinition();
-        try (var application = with(PropertySourcesPlaceholderConfigurer.class).properties("url=real")
+        try (var application = builder(HoldfastLockAutoConfiguration.class, Map.of(), "url=real").sources(PropertySourcesPlaceholderConfigurer.class)
                 .initializers(context -> ((BeanDefinitionRegistry) context).registerBeanDefinition("url", factory)).run()) {
             assertEquals("real", application.getBean("url"));
         }
