@@ -4,6 +4,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,7 +18,9 @@ func TestDeployCancelled(t *testing.T) {
 	native, http := startNode(t)
 	dir := t.TempDir()
 	// A terminal that closes sends SIGHUP to ssh too.
-	path := installScript(t, "ssh", `kill -HUP $$; echo down; while [ -d "$DIR" ] && [ ! -e "$DIR/up" ]; do sleep 0.05; done; echo host is up`)
+	// The file "up" has the script's process ID, so a restart can tell whether the script has waited for it.
+	path := installScript(t, "ssh", `kill -HUP $$; echo down; while [ -d "$DIR" ] && [ ! -s "$DIR/up" ]; do sleep 0.05; done
+kill -0 "$(cat "$DIR/up")" && echo host is up`)
 	p := startProcess(t, []string{path, "HOLDFAST_ADDRS=" + native, "DIR=" + dir}, "deploy/deploy.sh", "a", "b", "c")
 	queued := func() bool {
 		return len(callAPI(t, "GET", "http://"+http+"/v1/lock", url.Values{"key": {"restarts"}}).Waiters) > 0
@@ -27,7 +30,7 @@ func TestDeployCancelled(t *testing.T) {
 	harness.Poll(t, "the third restart to queue", queued)
 	p.Signal(syscall.SIGTERM)
 	harness.Poll(t, "it to leave the queue", func() bool { return !queued() })
-	if err := os.WriteFile(filepath.Join(dir, "up"), nil, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "up"), []byte(strconv.Itoa(p.Cmd.Process.Pid)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if code, output := p.waitForExit(); code != 1 || strings.Count(output, "host is up") != 2 {
