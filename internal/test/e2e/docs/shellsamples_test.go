@@ -171,10 +171,15 @@ func (s *shellTrial) succeed() { s.expectEnd(s.run("exit 0"), true, true) }
 
 func (s *shellTrial) fail() { s.expectEnd(s.run("exit 3"), false, true) }
 
-// A sample that releases by fencing token learns of a loss only from that release.
+// A sample without run learns of a loss only from its next request, and must start no work after that.
 func (s *shellTrial) loseLock() {
-	if s.has("holdfast release|v1/release") {
-		s.expectEnd(s.run("holdfast force-release "+s.key+" --http "+s.node.HTTPAddr+" --reason test --yes; exit 0"), false, true)
+	if s.has("holdfast run") {
+		return
+	}
+	p := s.run("holdfast force-release " + s.key + " --http " + s.node.HTTPAddr + " --reason test --yes; exit 0")
+	s.expectEnd(p, false, true)
+	if strings.Count(p.Log.Text(), "working") > 1 {
+		s.t.Errorf("work started after the loss in\n%s", s.script)
 	}
 }
 
