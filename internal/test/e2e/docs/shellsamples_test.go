@@ -23,6 +23,7 @@ var (
 	sampleKeyPattern  = regexp.MustCompile(`(holdfast (?:run|acquire|release) |key=)(?:"jobs/[^"]+"|[\w/-]+)`)
 	sampleWaitPattern = regexp.MustCompile(`(--wait |wait=)\w+`)
 	sampleWorkPattern = regexp.MustCompile(`(?m)( -- ).*?( \|\| .*)?$|^\./deploy\.sh.*|echo "work[^"]*"`)
+	subshellPattern   = regexp.MustCompile(`(?m)^[()]`)
 	// What precedes a command in a transcript, a crontab, a systemd unit and a workflow.
 	commandPrefixPattern = regexp.MustCompile(`^(\$ |(\S+ \* \* \* \* )|ExecStart=| *run: )`)
 )
@@ -216,10 +217,11 @@ func (s *shellTrial) cancelWait() {
 	s.cancel(p)
 	s.expectEnd(p, false, false)
 	harness.Poll(s.t, "the sample to leave the queue", func() bool { return !queued() })
-	if !s.has("holdfast acquire") {
+	if !s.has("holdfast acquire|post acquire") {
 		return
 	}
 	// If only the shell is signalled, the acquire continues, and its grant must be released.
+	s.script = subshellPattern.ReplaceAllString(s.script, "") // as the long-wait recipe says for a script
 	p = s.run("exit 0")
 	harness.Poll(s.t, "the sample to queue again", queued)
 	p.Signal(syscall.SIGTERM)
