@@ -27,6 +27,9 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -413,6 +416,33 @@ class ShutdownTest extends ApplicationTestBase {
             Holdfast client = application.getBean(name, Holdfast.class);
             application.getBeanFactory().destroyBean(name, client);
             assertThrows(ClosedException.class, () -> client.acquire("closed"));
+        }
+    }
+
+    @Test
+    void shutdownWaitsForALeaderOnAThreadThatSpringDoesNotKnow() throws Exception {
+        String key = "leader-" + System.nanoTime();
+        Semaphore gate = new Semaphore(0);
+        try (var application = start(Plain.class); Holdfast observer = server.builder().build()) {
+            Holdfast client = application.getBean(Holdfast.class);
+            CompletableFuture<Grant> leading = new CompletableFuture<>();
+            new Thread(new FutureTask<>(() -> {
+                client.lead(key, grant -> {
+                    leading.complete(grant);
+                    gate.acquireUninterruptibly();
+                });
+                return true;
+            })).start();
+            Grant grant = leading.get(20, SECONDS);
+            CompletableFuture<Void> closing = CompletableFuture.runAsync(application::close);
+            await("the stop", () -> !grant.isHeld());
+            assertThrows(TimeoutException.class, () -> closing.get(1, SECONDS));
+            assertEquals(1, observer.holders(key).total());
+            gate.release();
+            closing.get(20, SECONDS);
+            assertEquals(0, observer.holders(key).total());
+        } finally {
+            gate.release();
         }
     }
 
