@@ -46,6 +46,9 @@ final class KeyTemplate {
         }
         boolean lacksBraces = VARIABLE.matcher(example()).results().anyMatch(variable -> positions.containsKey(variable.group(1)));
         Assert.isTrue(!lacksBraces, "a parameter must be inside #{...}, as in orders/#{#id}");
+        boolean lacksSign = parts.stream().filter(SpelExpression.class::isInstance)
+                .anyMatch(part -> positions.containsKey(part.getExpressionString().split("\\W", 2)[0]));
+        Assert.isTrue(!lacksSign, "a parameter's name needs a # of its own, as in orders/#{#id}");
     }
 
     /** Returns the key with one character for each expression. */

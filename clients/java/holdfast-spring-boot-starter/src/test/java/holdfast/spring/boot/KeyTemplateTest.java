@@ -26,6 +26,7 @@ class KeyTemplateTest {
         assertEquals("orders/none", key("orders/#{#note ?: 'none'}", null, null));
         assertEquals("all", key("#{#note == null ? 'all' : 'orders/' + #note}", null, null));
         assertEquals("a", key("#{#note ?: 'orders/' + #order.id}", null, "a"));
+        assertEquals("note/order", key("note/#{'order'}", null, null));
         assertEquals("#1/7", key("#1/#{#note}", null, Optional.of(7)));
     }
 
@@ -48,6 +49,13 @@ class KeyTemplateTest {
     void unknownNameFails(String part) {
         String message = assertThrows(IllegalArgumentException.class, () -> key("#{" + part + "}", new Order(7), "a")).getMessage();
         assertTrue(message.contains("names no parameter"), message);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"orders/#note", "orders/#{note}", "orders/#{ order.id }", "#{p0}"})
+    void misspelledParameterFailsBeforeAnyCall(String template) {
+        String message = assertThrows(IllegalArgumentException.class, () -> new KeyTemplate(template, Orders.class.getMethods()[0])).getMessage();
+        assertTrue(message.contains("as in orders/#{#id}"), message);
     }
 
     @Test
