@@ -11,13 +11,13 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Coroutine
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
 sys.path.insert(0, str(Path(__file__).parents[1]))  # the client beside it, rather than one that is installed
 
 import holdfast
+from threads import in_own_thread
 
 Command = dict[str, Any]
 
@@ -34,8 +34,6 @@ WORDS: list[tuple[type[BaseException], str]] = [  # the first that fits
     (NotImplementedError, "unsupported"),
     (ValueError, "unsupported"),
 ]
-
-MAX_THREADS = 4096  # of --sync, where each call that waits has one
 
 writing = threading.Lock()
 
@@ -94,12 +92,11 @@ class Driver:
 
     async def call(self, method: Callable[..., Any], *arguments: Any) -> Any:
         if self.sync:
-            return await asyncio.to_thread(method, *arguments)
+            return await in_own_thread(method, *arguments)
         return await method(*arguments)
 
     async def run(self) -> None:
-        asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(MAX_THREADS))
-        while line := await asyncio.to_thread(sys.stdin.readline):
+        while line := await in_own_thread(sys.stdin.readline):
             self.obey(json.loads(line))
         if self.client is not None:
             await self.call(self.client.close)
@@ -167,7 +164,7 @@ class Driver:
             if key not in self.followers:
                 self.followers[key] = self.client.follow(key)
             follower = self.followers[key]
-            found = await (asyncio.to_thread(lambda: next(follower, None)) if self.sync else anext(follower, None))
+            found = await (in_own_thread(lambda: next(follower, None)) if self.sync else anext(follower, None))
         if found is None:
             raise holdfast.ClosedError("the follower has ended")
         listed = [

@@ -7,15 +7,13 @@ import random
 import signal
 import unittest
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
-from typing import Any, TypeVar
+from typing import Any
 
 import holdfast
 from nodes import NOTICES_SILENCE, PATIENCE, Cluster
+from threads import in_own_thread
 
 WAITERS = 20
-
-T = TypeVar("T")
 
 
 class Threads:
@@ -23,25 +21,19 @@ class Threads:
 
     def __init__(self, client: holdfast.Client) -> None:
         self._client = client
-        self._pool = ThreadPoolExecutor(1000)
-
-    async def call(self, method: Callable[..., T], *arguments: Any) -> T:
-        return await asyncio.get_running_loop().run_in_executor(self._pool, method, *arguments)
 
     def lock(self, key: str, **options: Any) -> ThreadsLock:
-        return ThreadsLock(self, self._client.lock(key, **options))
+        return ThreadsLock(self._client.lock(key, **options))
 
     async def ready(self) -> None:
-        await self.call(self._client.ready)
+        await in_own_thread(self._client.ready)
 
     async def close(self) -> None:
-        await self.call(self._client.close)
-        self._pool.shutdown()
+        await in_own_thread(self._client.close)
 
 
 class ThreadsLock:
-    def __init__(self, threads: Threads, lock: holdfast.Lock) -> None:
-        self._call = threads.call
+    def __init__(self, lock: holdfast.Lock) -> None:
         self._lock = lock
 
     @property
@@ -57,20 +49,20 @@ class ThreadsLock:
         return self._lock.held
 
     async def acquire(self) -> bool:
-        return await self._call(self._lock.acquire)
+        return await in_own_thread(self._lock.acquire)
 
     async def extend(self, lease: float) -> None:
-        await self._call(self._lock.extend, lease)
+        await in_own_thread(self._lock.extend, lease)
 
     async def release(self) -> None:
-        await self._call(self._lock.release)
+        await in_own_thread(self._lock.release)
 
     async def __aenter__(self) -> ThreadsLock:
-        await self._call(self._lock.__enter__)
+        await in_own_thread(self._lock.__enter__)
         return self
 
     async def __aexit__(self, *error: Any) -> None:
-        await self._call(self._lock.__exit__, *error)
+        await in_own_thread(self._lock.__exit__, *error)
 
 
 AnyClient = holdfast.AsyncClient | Threads

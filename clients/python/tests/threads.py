@@ -1,0 +1,18 @@
+"""Runs blocking calls, which may wait for each other, from a coroutine."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any, TypeVar
+
+T = TypeVar("T")
+
+
+async def in_own_thread(function: Callable[..., T], *arguments: Any) -> T:
+    """A shared ThreadPoolExecutor can overcount its idle threads, and then queues a call behind those that block."""
+    pool = ThreadPoolExecutor(1)
+    result = pool.submit(function, *arguments)
+    pool.shutdown(wait=False)
+    return await asyncio.wrap_future(result)
