@@ -6,7 +6,7 @@
 #   REPOSITORY=HOST/OWNER/NAME   also tag the Go modules (tools/gomodules.sh), and link the packages to it
 #   SYSTEMS="linux/amd64 …"      build only these
 #   SBOM=0                       leave out the bills of materials, whose tool takes minutes to compile
-#   PYTHON=PATH                  a Python with pip, setuptools and wheel, instead of the system's
+#   PYTHON=PATH                  a Python with pip, instead of the system's
 set -euo pipefail
 cd "$(dirname "$0")/.."
 umask 022

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import base64
 import hashlib
+import os
 import subprocess
 import sys
 from pathlib import Path
 
 from files import make_zip, stamp, write_tree
-from release import SUMMARY, VERSION, Platform, Release
+from release import ROOT, SUMMARY, VERSION, Platform, Release
 
 # The programs are static, so one wheel serves glibc and musl. Go 1.26 needs macOS 12.
 TAGS = {
@@ -30,7 +31,8 @@ from git, run `pip uninstall holdfast` first, because both own the same files.""
 
 
 def build(release: Release) -> None:
-    _client(release, release.copy_client("clients/python"), release.files)
+    tools = _install_tools(release)
+    _client(release, tools, release.copy_client("clients/python"), release.files)
     for platform in release.platforms:
         write_tree(release.files, _server(release, platform, ""))
 
@@ -39,16 +41,36 @@ def build(release: Release) -> None:
         source = release.copy_client("clients/python", _INSTALL.format(client=client, server=server))
         stamp(source / "pyproject.toml", r"^name = .*", f'name = "{client}"')
         stamp(source / "holdfast/testing.py", r"^_SERVER_PACKAGE = .*", f'_SERVER_PACKAGE = "{server}"')
-        _client(release, source, release.public / "pypi/client")
+        _client(release, tools, source, release.public / "pypi/client")
         for platform in release.platforms:
             write_tree(release.public / "pypi/server", _server(release, platform, server))
 
+    # PyPI checks each wheel only as it arrives, and would keep those that came before an invalid one.
+    wheels = [*release.files.glob("*.whl"), *release.public.glob("pypi/*/*.whl")]
+    _run_with(tools, Path(__file__).with_name("check_wheels.py"), *wheels)
 
-def _client(release: Release, source: Path, out: Path) -> None:
+
+def _install_tools(release: Release) -> Path:
+    """The system's setuptools may be too old to write metadata that PyPI accepts."""
+    tools = release.new_directory()
+    pip = [sys.executable, "-m", "pip", "install", "--quiet", "--root-user-action=ignore", "--no-deps", "--only-binary=:all:"]
+    pins = ROOT / "tools/runtimes/libraries.txt"
+    subprocess.run([*pip, f"--target={tools}", f"--constraint={pins}", "setuptools", "packaging"], check=True)
+    return tools
+
+
+def _run_with(tools: Path, *arguments: str | Path, cwd: Path | None = None) -> None:
+    """Runs a Python that sees only the standard library and `tools`."""
+    env = os.environ | {"PYTHONPATH": str(tools)}
+    result = subprocess.run([sys.executable, "-S", *arguments], cwd=cwd, env=env, capture_output=True, text=True)
+    if result.returncode != 0:
+        sys.exit(f"release: the wheels failed:\n{result.stdout}{result.stderr}")
+
+
+def _client(release: Release, tools: Path, source: Path, out: Path) -> None:
     if release.names.url:
         stamp(source / "pyproject.toml", r"\Z", f'\n[project.urls]\nSource = "{release.names.url}"\n')
-    pip = [sys.executable, "-m", "pip", "wheel", "--quiet", "--no-index", "--no-build-isolation"]
-    subprocess.run([*pip, f"--wheel-dir={out}", source], check=True)
+    _run_with(tools, "-c", "import sys, setuptools.build_meta as backend; backend.build_wheel(sys.argv[1])", out, cwd=source)
 
 
 def _server(release: Release, platform: Platform, public_name: str) -> dict[str, bytes]:

@@ -6,6 +6,7 @@ import hashlib
 import io
 import json
 import os
+import re
 import subprocess
 import tarfile
 import tempfile
@@ -21,8 +22,8 @@ import image
 import maven
 import names
 import pypi
-from files import read_tree, write_tree
-from release import ROOT, VERSION
+from files import make_zip, read_tree, write_tree
+from release import ROOT, VERSION, Platform, Release
 
 URL = "https://git.invalid/owner/holdfast"
 PUBLIC = {
@@ -82,6 +83,26 @@ class Names(unittest.TestCase):
         self.assertIn("left out the image", printed.getvalue())
 
 
+class InvalidMetadata(unittest.TestCase):
+    def test_it_stops_the_build(self):
+        out = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        write_tree(out, dict.fromkeys(["holdfast", "holdfastd", "LICENSE", "THIRD-PARTY-NOTICES"], b""))
+        server = pypi._server
+
+        def with_old_metadata(release, platform, name):
+            ((file, wheel),) = server(release, platform, name).items()
+            write_tree(out, {file: wheel})
+            version = b"2.1" if name == broken else b"2.4"
+            return {file: make_zip({path: text.replace(b"2.4", version, 1) for path, text in unpack(out / file).items()})}
+
+        for broken in ("", "our-server"):  # the release's file, and the public copy
+            with self.subTest(broken), variables(**PUBLIC), mock.patch.object(pypi, "_server", with_old_metadata):
+                scratch = Path(tempfile.mkdtemp(dir=out))
+                platforms = [Platform("linux", "amd64", out)]
+                release = Release("v1", names.from_environment(), platforms, scratch / "release", scratch / "publish", scratch)
+                self.assertRaisesRegex(SystemExit, "whl: .*license-file", pypi.build, release)
+
+
 class WithoutNames(unittest.TestCase):
     settings = {}
 
@@ -117,6 +138,11 @@ class WithoutNames(unittest.TestCase):
             manifest = json.loads(files["package.json"])
             self.assertEqual((files[manifest["bin"]["holdfastd"]], files["THIRD-PARTY-NOTICES"]), (program, b"notices"))
             self.assertEqual((manifest["os"], manifest["cpu"], manifest["private"]), ([system], [cpu], True))
+
+    def test_the_pinned_backend_builds_the_client(self):
+        files = b"".join(self.package("release/holdfast-*.whl").values()).decode()
+        (pin,) = re.findall(r"setuptools==(.*)", (ROOT / "tools/runtimes/libraries.txt").read_text())
+        self.assertEqual(re.findall("Generator: (.*)", files), [f"setuptools ({pin})"])
 
     def test_a_wheel_records_its_files(self):
         files = self.package("release/*win_amd64.whl")
