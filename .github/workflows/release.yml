@@ -30,7 +30,7 @@ jobs:
           go-version: "1.26"
           check-latest: true
           cache: false
-      - run: sudo apt-get update -q && sudo apt-get install -qy python3-pip python3-setuptools python3-wheel maven buildah
+      - run: sudo apt-get update -q && sudo apt-get install -qy python3-pip maven buildah
       - uses: actions/setup-java@v5
         with:
           distribution: temurin
@@ -78,7 +78,19 @@ jobs:
         env:
           GH_TOKEN: ${{ github.token }}
           PRERELEASE: ${{ contains(github.ref_name, '-rc.') }}
-        run: gh release create "$GITHUB_REF_NAME" bin/release/* --verify-tag --prerelease="$PRERELEASE" --notes 'See CHANGELOG.md.'
+        run: |
+          if ! gh release view "$GITHUB_REF_NAME" >/dev/null; then
+            gh release create "$GITHUB_REF_NAME" bin/release/* --verify-tag --prerelease="$PRERELEASE" --notes 'See CHANGELOG.md.'
+            exit
+          fi
+          # GitHub's web page makes the release together with the tag.
+          attached=$(gh release download "$GITHUB_REF_NAME" --pattern SHA256SUMS --output - || true)
+          if [[ -n $attached && $attached != "$(<bin/release/SHA256SUMS)" ]]; then
+            echo "The release has the files of another build. A published version must not change." >&2
+            exit 1
+          fi
+          gh release upload "$GITHUB_REF_NAME" bin/release/* --clobber
+          gh release edit "$GITHUB_REF_NAME" --draft=false
 
   # A job of its own, so that it can be run again on the same files. See docs/internals/releasing.md.
   registries:
