@@ -7,7 +7,7 @@
 #   REPOSITORY/client   tag client/VERSION   the client, fence and wire; no requirements
 #   REPOSITORY/server   tag server/VERSION   cmd/holdfastd, cmd/holdfast and holdfasttest
 #
-# It changes neither the work tree nor a branch, and pushes nothing.
+# Of the tests, only the examples remain, for Go's package site. It changes neither the work tree nor a branch, and pushes nothing.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export LC_ALL=C
@@ -27,11 +27,13 @@ trap 'rm -rf "$stage"' EXIT
 mkdir -p "$stage/tree/server"
 git archive HEAD LICENSE go.mod go.sum client cmd internal web wire | tar -x -C "$stage/tree/server"
 cd "$stage/tree"
-find . \( -name testdata -o -name '*_test.go' -o -name '*.templ' \) -prune -exec rm -r {} +
+find . \( -name testdata -o -name '*_test.go' ! -name example_test.go -o -name '*.templ' \) -prune -exec rm -r {} +
 
 mv server/client/holdfasttest server/holdfasttest
 mv server/cmd/server server/cmd/holdfastd
-internals=$(go -C server list -trimpath -deps ./client/... | sed -n 's|^holdfast/internal/|internal/|p')
+# An example that starts a real server would make the client require the server's module.
+grep -rl --include=example_test.go '"holdfast/client/holdfasttest' server/client | xargs -r rm
+internals=$(go -C server list -trimpath -deps -test ./client/... ./wire | sed -n 's|^holdfast/internal/|internal/|p')
 mv server/client client
 mv server/wire client/wire
 cp server/LICENSE client/
@@ -54,7 +56,7 @@ sed -i -E "s|^var version\b.*|var version = \"$version\"|" server/cmd/*/main.go
 gofmt -w .
 
 printf 'module %s/client\n\n%s\n' "$repository" "$(grep '^go ' server/go.mod)" >client/go.mod
-go -C client build -trimpath ./...
+go -C client vet -trimpath ./... # which compiles the examples too
 go -C server mod edit -module "$repository/server" -require "$repository/client@$version"
 
 # The client is not published yet, so its go.sum lines are computed here: a hash of the sorted list of file hashes.

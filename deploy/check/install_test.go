@@ -24,11 +24,12 @@ func buildRelease(t *testing.T, settings string) (exports string) {
 	build := exec.Command("bash", "-euc", exports+`
 		cd "$REPO"
 		tools/version.sh "${VERSION#v}"
-		git init -q
+		git init -qb main
 		git config user.name test
 		git config user.email test@git.invalid
 		git add .
 		git commit -qm source
+		git tag "$VERSION"
 		go mod download
 		make release
 		for rpm in bin/release/*.rpm; do test -s "$rpm"; done

@@ -7,6 +7,8 @@ here=$(dirname "$0") release=${REPO:?}/bin/release
 ip link set lo up
 # shellcheck source=deploy/check/testdata/install/machine.sh
 source "$here/machine.sh"
+# shellcheck source=deploy/check/testdata/install/readme.sh
+source "$here/readme.sh"
 
 serve() {
     "$@" &
@@ -33,27 +35,35 @@ install_archive() {
     zcat man/* | sed 's/\\-/-/g' | grep -oE 'docs/[a-z/-]+\.md' | xargs ls # the pages that any --help cites
 }
 
+# documented_go PATTERN runs the line of install.md that begins with go and the pattern.
+documented_go() { grep "^go $1" "$REPO/docs/running/install.md" | bash -eu; }
+
 install_go() {
     GOPROXY=file://$(go env GOMODCACHE)/cache/download
     export GOPROXY GOMODCACHE=$PWD/_modules GOBIN=$PWD/bin GOPRIVATE=$REPOSITORY GONOPROXY=$REPOSITORY GOSUMDB=off
     export CGO_ENABLED=0 GOFLAGS="${GOFLAGS:-} -trimpath -modcacherw -ldflags=-s"
     export GIT_CONFIG_COUNT=2 GIT_CONFIG_KEY_0=url.file://$REPO.insteadOf GIT_CONFIG_VALUE_0=https://${REPOSITORY%.git}
     export GIT_CONFIG_KEY_1=$GIT_CONFIG_KEY_0 GIT_CONFIG_VALUE_1=https://$REPOSITORY
-    go install "$REPOSITORY/server/cmd/...@latest"
+    documented_go install
     [[ $(echo bin/*) == "bin/holdfast bin/holdfastd" ]]
     serve bin/holdfastd
     use_programs bin
 
     go mod init consumer
-    go get "$REPOSITORY/client@latest"
+    documented_go 'get .*/client@'
     sed "s|\"holdfast/|\"$REPOSITORY/|" "$here/lock.go" >main.go
     go run .
     [[ $(go list -m all | wc -l) == 2 ]]
-    go get "$REPOSITORY/server/holdfasttest@latest"
+    for reference in main "$(git -C "$REPO" rev-parse HEAD)"; do
+        fails_with 'module declares its path as: holdfast' go get "$REPOSITORY/client@$reference"
+    done
+    documented_go 'get .*/holdfasttest@'
     for package in client client/fence client/wire server/holdfasttest; do
         go doc "$REPOSITORY/$package" | grep "^Package ${package##*/} "
     done
-    go -C "_modules/$REPOSITORY/server@$VERSION" build ./holdfasttest # which also verifies the generated go.sum
+    go -C "_modules/$REPOSITORY/client@$VERSION" test -v . ./wire >examples
+    go -C "_modules/$REPOSITORY/server@$VERSION" test -v ./holdfasttest >>examples # which also verifies the generated go.sum
+    for name in Example ExampleAppendRequest ExampleServer_Expire; do grep -e "--- PASS: $name " examples; done
 
     : 'The documented command works in a repository without tags.'
     git clone -q --bare --no-tags "file://$REPO" untagged
@@ -62,7 +72,7 @@ install_go() {
     rm -r go.mod go.sum _modules/cache/vcs
     go mod init consumer
     cp "$here/lock.go" main.go
-    grep '^go mod edit ' "$REPO/docs/running/install.md" | COMMIT=$(git -C untagged rev-parse --short HEAD) bash -eu
+    COMMIT=$(git -C untagged rev-parse --short HEAD) documented_go 'mod edit'
     go run .
 }
 
