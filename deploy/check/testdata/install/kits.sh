@@ -6,11 +6,12 @@ release=${REPO:?}/bin/release
 # shellcheck source=deploy/check/testdata/install/readme.sh
 source "$(dirname "$0")/readme.sh"
 
-# documented PROGRAM runs the first command of install.md that begins with it.
+# documented PROGRAM runs the first command of install.md that begins with it, for this machine's architecture.
 documented() {
     local command
     command=$(grep -oP -m1 "\`\K$1 [^\`]+" "$REPO/docs/running/install.md")
-    eval "$command"
+    command=${command/x86_64/$(uname -m)}
+    eval "${command/x64/$(node -p process.arch)}"
 }
 
 # has_notices DIR
@@ -19,14 +20,14 @@ has_notices() { grep -r --include=THIRD-PARTY-NOTICES github.com/go-chi/chi "$1"
 kit_python() {
     export PIP_NO_INDEX=1
     python_project
-    cp "$release"/holdfast-*.whl "$release"/holdfastd-*linux*"$(uname -m)".whl .
+    cp "$release"/*.whl .
     documented 'pip install(?= ./holdfast-)'
     python_test
     has_notices venv
     [[ $(head -c4 venv/bin/holdfast) == $'\x7fELF' ]]
     pip uninstall -y holdfastd
     fails_with 'holdfastd-VERSION-py3-none-PLATFORM.whl' python_test
-    pip install --target site ./holdfastd-*.whl
+    pip install --target site ./holdfastd-*linux*"$(uname -m)".whl
     PYTHONPATH=site python_test
 }
 
@@ -35,7 +36,7 @@ kit_javascript() {
     local server oldest
     server=holdfastd-linux-$(node -p process.arch)
     javascript_project
-    cp "$release"/holdfast-*.tgz "$release/$server"-*.tgz .
+    cp "$release"/*.tgz .
     documented 'npm install'
     javascript_test
     has_notices node_modules
@@ -45,7 +46,6 @@ kit_javascript() {
 
     oldest=$("$REPO/tools/runtimes.sh" list | sed -n 's/^node-oldest //p')
     PATH=${oldest:?}/bin:$PATH # with npm 10
-    cp "$release"/holdfastd-*.tgz .
     documented 'npm install --save-optional'
     npm ci
     javascript_test
