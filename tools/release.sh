@@ -78,6 +78,8 @@ if [[ ${SBOM:-1} != 0 ]]; then
             -output "$out/${program}_$version.sbom.json" "$stage/host/$program"
     done
 fi
+# A candidate's .deb and .rpm have a ~ in their version. GitHub would rename them so, and SHA256SUMS would not match.
+(cd "$out" && for file in *~*; do if [[ -e $file ]]; then mv "$file" "${file//\~/.}"; fi; done)
 (cd "$out" && sha256sum -- * >SHA256SUMS)
 ls -l "$out"
 # Without cgo, its trial build reuses the standard library that was compiled above.

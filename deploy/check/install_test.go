@@ -8,18 +8,16 @@ import (
 	"testing"
 )
 
-const releaseVersion = "0.9.9"
-
 // buildRelease runs make release in a copy of the work tree, with the variables in settings. It
 // returns commands that export those, and REPO, REPOSITORY and VERSION.
-func buildRelease(t *testing.T, settings string) (exports string) {
+func buildRelease(t *testing.T, version, settings string) (exports string) {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Skip("the namespaces need root")
 	}
 	repo := t.TempDir()
 	exports = "unset PYPI_CLIENT PYPI_SERVER NPM_SCOPE MAVEN_GROUP IMAGE\n" +
-		"export REPO='" + repo + "' REPOSITORY=git.invalid/holdfast.git VERSION=v" + releaseVersion + " " + settings + "\n"
+		"export REPO='" + repo + "' REPOSITORY=git.invalid/holdfast.git VERSION=v" + version + " " + settings + "\n"
 	runShell(t, repoRoot, exports+`git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$REPO"`)
 	build := exec.Command("bash", "-euc", exports+`
 		cd "$REPO"
@@ -40,6 +38,9 @@ func buildRelease(t *testing.T, settings string) (exports string) {
 	if state := runShell(t, repo, `git status --porcelain; git log --format=%s`); state != "source" {
 		t.Errorf("the release changed the work tree or the branch:\n%s", state)
 	}
+	if names := runShell(t, repo, `find bin/release -name '*[^A-Za-z0-9._-]*'`); names != "" {
+		t.Errorf("GitHub would rename these files, so that SHA256SUMS does not list them:\n%s", names)
+	}
 	for _, pattern := range []string{"holdfast-*.whl", "holdfast-*.tgz", "holdfast-maven_*.tar.gz", "holdfast_*_linux_" + runtime.GOARCH + ".tar.gz"} {
 		if found, _ := filepath.Glob(repo + "/bin/release/" + pattern); len(found) != 1 {
 			t.Errorf("the manual's %s matches %q", pattern, found)
@@ -48,11 +49,11 @@ func buildRelease(t *testing.T, settings string) (exports string) {
 	return exports
 }
 
-// TestInstall builds a release for this platform, then installs it in each way that
+// TestInstall builds a release candidate for this platform, then installs it in each way that
 // docs/running/install.md describes, and follows docs/running/production.md with it.
 func TestInstall(t *testing.T) {
 	t.Parallel()
-	exports := buildRelease(t, "SBOM=0 SYSTEMS=linux/"+runtime.GOARCH)
+	exports := buildRelease(t, "0.9.9-rc.1", "SBOM=0 SYSTEMS=linux/"+runtime.GOARCH)
 	testPackages(t, exports)
 	for _, name := range []string{"archive", "deb", "systemd", "source", "go", "python", "javascript"} {
 		t.Run(name, func(t *testing.T) {

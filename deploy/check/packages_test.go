@@ -62,13 +62,14 @@ func testPackages(t *testing.T, exports string) {
 		if !ensureDockerRunning() {
 			t.Skip(errNoDocker)
 		}
-		const image = "holdfast:" + releaseVersion
+		version := runShell(t, repoRoot, exports+`echo "${VERSION#v}"`)
+		image := "holdfast:" + version
 		runShell(t, repoRoot, exports+`docker load -i "$REPO"/bin/release/holdfast-image_*_`+runtime.GOARCH+`.tar.gz`)
 		t.Cleanup(func() { docker(t, "rmi", image) })
 		id := docker(t, "run", "-d", "--pull=never", "--network=none", "--read-only", "-v", "/data", "-e", "HOLDFAST_DATA_DIR=/data", image)
 		t.Cleanup(func() { docker(t, "rm", "-f", "-v", id) })
 		awaitHealthy(t, id)
-		if got := docker(t, "exec", id, "holdfast", "run", "job", "--", "holdfast", "version"); !strings.Contains(got, releaseVersion) {
+		if got := docker(t, "exec", id, "holdfast", "run", "job", "--", "holdfast", "version"); !strings.Contains(got, version) {
 			t.Errorf("the image has %s", got)
 		}
 		for file, want := range map[string]string{"/licenses/THIRD-PARTY-NOTICES": "go-chi/chi", "/etc/ssl/certs/ca-certificates.crt": "BEGIN CERTIFICATE"} {

@@ -11,7 +11,7 @@ import (
 
 // TestRelease builds a whole release with public names, and publishes it to registries on loopback.
 func TestRelease(t *testing.T) {
-	exports := buildRelease(t, "PYPI_CLIENT=owner-client PYPI_SERVER=owner-server NPM_SCOPE=@owner MAVEN_GROUP=invalid.owner IMAGE=127.0.0.1:5000/owner/holdfast")
+	exports := buildRelease(t, "0.9.9", "PYPI_CLIENT=owner-client PYPI_SERVER=owner-server NPM_SCOPE=@owner MAVEN_GROUP=invalid.owner IMAGE=127.0.0.1:5000/owner/holdfast")
 	runShell(t, t.TempDir(), exports+`
 		tar -xzf "$REPO"/bin/release/holdfast_*_linux_`+runtime.GOARCH+`.tar.gz --strip-components=1
 		./holdfastd --version | grep -F "$VERSION"

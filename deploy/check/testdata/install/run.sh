@@ -82,7 +82,8 @@ install_python() {
         rm -rf site
         /usr/bin/python3 -m pip install --no-index --no-build-isolation --no-cache-dir --target site "$source"
         cmp "$REPO/LICENSE" "$(find site -name LICENSE)"
-        test -d "site/holdfast-${VERSION#v}.dist-info"
+        version=${VERSION#v}
+        test -d "site/holdfast-${version/-rc./rc}.dist-info"
         PYTHONPATH=site python3 -c $'import holdfast\nwith holdfast.Client(["localhost"]).lock("job") as lock: assert lock.token'
     done
 }
