@@ -22,14 +22,20 @@ func TestPackagingTools(t *testing.T) {
 	runShell(t, repoRoot+"/tools/packages", "/usr/bin/python3 -B -m unittest --buffer")
 }
 
+// pinnedRuntime returns the directory of a runtime of tools/runtimes/versions, or skips the test.
+func pinnedRuntime(t *testing.T, name string) string {
+	t.Helper()
+	dir := runShell(t, repoRoot, `tools/runtimes.sh list | sed -n 's/^`+name+` //p'`)
+	if dir == "" {
+		t.Skipf("the runtime %s is not installed: see tools/setup.sh", name)
+	}
+	return dir
+}
+
 // exportPytest returns a command that sets PYTEST_PYTHON to a Python that has pytest.
 func exportPytest(t *testing.T) string {
 	t.Helper()
-	dir := runShell(t, repoRoot, `tools/runtimes.sh list | sed -n 's/^python-newest //p'`)
-	if dir == "" {
-		t.Skip("the runtime python-newest is not installed: see tools/setup.sh")
-	}
-	return "export PYTEST_PYTHON='" + dir + "/bin/python'\n"
+	return "export PYTEST_PYTHON='" + pinnedRuntime(t, "python-newest") + "/bin/python'\n"
 }
 
 // testPackages uses the server's packages of a release, from their files.
@@ -40,6 +46,10 @@ func testPackages(t *testing.T, exports string) {
 			runShell(t, t.TempDir(), exports+exportPytest(t)+`unshare --mount "$REPO/deploy/check/testdata/install/kits.sh" `+language)
 		})
 	}
+	t.Run("kit-gradle", func(t *testing.T) {
+		t.Parallel()
+		runShell(t, t.TempDir(), exports+`GRADLE='`+pinnedRuntime(t, "gradle")+`/bin/gradle' unshare --mount "$REPO/deploy/check/testdata/install/kits.sh" gradle`)
+	})
 	t.Run("notices", func(t *testing.T) {
 		t.Parallel()
 		runShell(t, t.TempDir(), exports+`

@@ -53,17 +53,62 @@ kit_javascript() {
     node_modules/.bin/holdfast version
 }
 
-kit_java() {
+# java_root enters a project's root that has the release's repository, and the repository decoy with empty jars in the group holdfast.
+java_root() {
+    local artifact file number=${VERSION#v}
+    mkdir 'my project'
+    cd 'my project'
     cp "$release"/holdfast-maven_* .
     documented 'tar -xzf(?= holdfast-maven)'
-    block java Install | java_project
-    mkdir noexec
-    mount -t tmpfs -o noexec tmpfs noexec
-    java_test -DargLine=-Djava.io.tmpdir="$PWD/noexec"
-    [[ -z $(find . -name '.holdfast*') ]]
+    for artifact in holdfast holdfast-junit holdfast-server; do
+        file=decoy/holdfast/$artifact/$number/$artifact-$number
+        mkdir -p "${file%/*}"
+        touch "$file.jar"
+        echo "<project><modelVersion>4.0.0</modelVersion><groupId>holdfast</groupId><artifactId>$artifact</artifactId><version>$number</version></project>" >"$file.pom"
+    done
+}
+
+kit_java() {
+    local noexec=$PWD/noexec
+    mkdir "$noexec"
+    mount -t tmpfs -o noexec tmpfs "$noexec"
+    java_root
+    block java Install | sed "s|</repositories>|<repository><id>decoy</id><url>file://$PWD/decoy</url></repository>&|" | java_project
+    java_test --file app -DargLine=-Djava.io.tmpdir="$noexec" # as if it ran in the module
+    [[ -z $(find .. -name '.holdfast*') ]]
     [[ $(find m2 -name "holdfast-${VERSION#v}.jar" | wc -l) == 1 ]]
     jar xf "$(find m2 -name 'holdfast-server-*.jar')"
     has_notices META-INF
+}
+
+# The sample is in a subproject, as gradle init makes one, and follows the project's other repositories.
+kit_gradle() {
+    local junit
+    junit=$(grep -A2 '<groupId>org.junit' "$REPO/examples/service/java/pom.xml" | grep -oP '<version>\K[^<]+')
+    export GRADLE_USER_HOME=$PWD/gradle JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1
+    java_root
+    mkdir -p app/src/test/java
+    block java 'Test your program' >app/src/test/java/ReportTest.java
+    echo 'include("app")' >settings.gradle.kts
+    cat >app/build.gradle.kts <<KOTLIN
+plugins { java }
+repositories {
+    maven { url = uri("../decoy") }
+    mavenCentral { content { includeGroupAndSubgroups("org") } } // only for JUnit
+}
+$(block java Install kotlin)
+dependencies {
+    testImplementation("org.junit.jupiter:junit-jupiter:$junit")
+    testRuntimeOnly("org.junit.platform:junit-platform-launcher")
+}
+tasks.test {
+    useJUnitPlatform()
+    doFirst { file("classpath").writeText(classpath.joinToString("\n")) }
+}
+KOTLIN
+    bare "${GRADLE:?}" --no-daemon --quiet test
+    grep -F 'tests="1" skipped="0" failures="0"' app/build/test-results/test/TEST-ReportTest.xml
+    [[ $(grep -c "/holdfast-${VERSION#v}.jar" app/classpath) == 1 ]]
 }
 
 "kit_$1"
