@@ -78,8 +78,11 @@ if [[ ${SBOM:-1} != 0 ]]; then
             -output "$out/${program}_$version.sbom.json" "$stage/host/$program"
     done
 fi
-# A candidate's .deb and .rpm have a ~ in their version. GitHub would rename them so, and SHA256SUMS would not match.
-(cd "$out" && for file in *~*; do if [[ -e $file ]]; then mv "$file" "${file//\~/.}"; fi; done)
+# A candidate's .deb and .rpm have a ~ in their names. GitHub would replace it with a dot, and SHA256SUMS would not match.
+for file in "$out"/*; do
+    name=${file##*/}
+    if [[ $name == *~* ]]; then mv "$file" "$out/${name//\~/.}"; fi
+done
 (cd "$out" && sha256sum -- * >SHA256SUMS)
 ls -l "$out"
 # Without cgo, its trial build reuses the standard library that was compiled above.
