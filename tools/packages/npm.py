@@ -19,10 +19,11 @@ npm install holdfast@npm:{scope}/holdfast
 npm install --save-dev {scope}/holdfastd   # the server and the CLI, for development and tests
 ```
 
-The alias lets you import it as `holdfast`, as all samples do.
+The alias lets you import it as `holdfast`, as all samples do. With Yarn 4, append `@latest` to it.
 
 The commands `holdfastd` and `holdfast` come from a package such as `{scope}/holdfastd-linux-x64`. To get them with pnpm or
-`npm install -g`, name that package too. With npm 10 or older, run `npm rebuild` after each install. Tests need neither step."""
+`npm install -g`, name that package too. With npm 10 or older, run `npm rebuild` after each install. Tests need neither step,
+except with Yarn's Plug'n'Play, which finds the server only if you name that package."""
 
 
 def build(release: Release) -> None:
