@@ -90,7 +90,7 @@ jobs:
             exit 1
           fi
           gh release upload "$GITHUB_REF_NAME" bin/release/* --clobber
-          gh release edit "$GITHUB_REF_NAME" --draft=false
+          gh release edit "$GITHUB_REF_NAME" --draft=false --prerelease="$PRERELEASE"
 
   # A job of its own, so that it can be run again on the same files. See docs/internals/releasing.md.
   registries:

@@ -9,18 +9,23 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// standInForGH keeps a release in the directory ./release, and marks a draft with the file ./draft.
+// standInForGH keeps a release in the directory ./release, and marks it with the files ./draft and ./prerelease.
 const standInForGH = `gh() {
 	local files=() argument
-	for argument; do if [[ $argument == bin/* ]]; then files+=("$argument"); fi; done
-	[[ $1 == release && $3 == v1.0.0 ]] || return 2
+	for argument; do
+		case $argument in
+		bin/*) files+=("$argument") ;;
+		--prerelease=true) touch prerelease ;;
+		esac
+	done
+	[[ $1 == release && $3 == v1.0.0-rc.1 ]] || return 2
 	if [[ $2 == create ]]; then mkdir release && cp "${files[@]}" release; return; fi
 	[[ -d release ]] || return 1
 	case "$2 ${*:4}" in
 	'view '*) ;;
 	'download --pattern SHA256SUMS --output -') cat release/SHA256SUMS ;;
 	'upload '*--clobber) cp "${files[@]}" release ;;
-	'edit --draft=false') rm -f draft ;;
+	'edit --draft=false'*) rm -f draft ;;
 	*) return 2 ;;
 	esac
 }
@@ -51,7 +56,7 @@ func publishStep(t *testing.T) string {
 
 func TestWorkflowAttachesTheFiles(t *testing.T) {
 	t.Parallel()
-	const published = "exit 0, files: sums package"
+	const published = "exit 0, files: sums package prerelease"
 	for _, test := range []struct{ name, before, want string }{
 		{"pushed tag", "true", published},
 		{"release made on the web page", "mkdir release", published},
@@ -66,8 +71,8 @@ func TestWorkflowAttachesTheFiles(t *testing.T) {
 				mkdir -p bin/release
 				echo sums >bin/release/SHA256SUMS
 				echo package >bin/release/a.tgz
-				GITHUB_REF_NAME=v1.0.0 PRERELEASE=false bash -e step.sh >&2 && code=0 || code=$?
-				echo "exit $code, files:" $(cat release/SHA256SUMS release/a.tgz) $(ls draft)`)
+				GITHUB_REF_NAME=v1.0.0-rc.1 PRERELEASE=true bash -e step.sh >&2 && code=0 || code=$?
+				echo "exit $code, files:" $(cat release/SHA256SUMS release/a.tgz) $(ls draft prerelease)`)
 			if got != test.want {
 				t.Errorf("got %q, want %q", got, test.want)
 			}
