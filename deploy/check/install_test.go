@@ -41,6 +41,9 @@ func buildRelease(t *testing.T, version, settings string) (exports string) {
 	if names := runShell(t, repo, `find bin/release -name '*[^A-Za-z0-9._-]*'`); names != "" {
 		t.Errorf("GitHub would rename these files, so that SHA256SUMS does not list them:\n%s", names)
 	}
+	if wrong := runShell(t, repo+"/bin/release", `sha256sum --check --quiet SHA256SUMS 2>&1 || true`); wrong != "" {
+		t.Errorf("SHA256SUMS does not match the files:\n%s", wrong)
+	}
 	for _, pattern := range []string{"holdfast-*.whl", "holdfast-*.tgz", "holdfast-maven_*.tar.gz", "holdfast_*_linux_" + runtime.GOARCH + ".tar.gz"} {
 		if found, _ := filepath.Glob(repo + "/bin/release/" + pattern); len(found) != 1 {
 			t.Errorf("the manual's %s matches %q", pattern, found)
