@@ -74,8 +74,10 @@ kit_java() {
     mount -t tmpfs -o noexec tmpfs "$noexec"
     java_root
     block java Install | sed "s|</repositories>|<repository><id>decoy</id><url>file://$PWD/decoy</url></repository>&|" | java_project
-    java_test --file app -DargLine=-Djava.io.tmpdir="$noexec" # as if it ran in the module
-    [[ -z $(find .. -name '.holdfast*') ]]
+    mv m2 app/
+    cd app
+    java_test -DargLine=-Djava.io.tmpdir="$noexec"
+    [[ -z $(find ../.. -name '.holdfast*') ]]
     [[ $(find m2 -name "holdfast-${VERSION#v}.jar" | wc -l) == 1 ]]
     jar xf "$(find m2 -name 'holdfast-server-*.jar')"
     has_notices META-INF
