@@ -57,12 +57,12 @@ func TestNestedRunSignalsItsJobOnce(t *testing.T) {
 		"outer lock lost":  {cause: lose("a")},
 		"middle lock lost": {cause: lose("b")},
 		"two locks lost":   {cause: lose("c", "a")},
-		"server gone":      {outer: "--lease 3s", inner: "--lease 3s", cause: func(s *testServer, _ *cliProcess) { s.process.Kill() }},
 		"SIGTERM":          {cause: func(_ *testServer, p *cliProcess) { p.signal(unix.SIGTERM) }},
 		"SIGHUP":           {cause: func(_ *testServer, p *cliProcess) { p.signal(unix.SIGHUP) }},
 		"run killed":       {cause: func(_ *testServer, p *cliProcess) { p.signal(unix.SIGKILL) }},
-		// --max-hold counts from the grant, so it must cover the startup of three runs and the job.
-		"--max-hold": {outer: "--max-hold 12s", inner: "--max-hold 12s", cause: func(*testServer, *cliProcess) {}},
+		// The lease and --max-hold count from the grant, so they must cover the startup of three runs and the job.
+		"server gone": {outer: "--lease 12s", inner: "--lease 12s", cause: func(s *testServer, _ *cliProcess) { s.process.Kill() }},
+		"--max-hold":  {outer: "--max-hold 12s", inner: "--max-hold 12s", cause: func(*testServer, *cliProcess) {}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
