@@ -29,6 +29,7 @@ var testedElsewhere = map[string]string{
 	"# In the directory with ca.crt and ca.key":                                                                "cmd/server, TestCertificateCommands",
 	"# In holdfast-setup, which has ca.crt and ca.key":                                                         "cmd/server, TestRenewalCommands",
 	"HOLDFAST_NATIVE_ADDR=127.0.0.1:0 HOLDFAST_HTTP_ADDR=127.0.0.1:0 holdfastd":                                "every test of cmd/server",
+	"go get $REPOSITORY/client@latest                # the client, which has no dependencies":                  "deploy/check, TestInstall/go",
 	"go mod edit -require holdfast@v0.0.0 -replace holdfast=$REPOSITORY@$COMMIT && go mod tidy":                "deploy/check, TestInstall/go",
 	"helm upgrade holdfast deploy/helm/holdfast --reuse-values --set-string env.HOLDFAST_MAX_CLUSTER_VERSION=": "deploy/check, TestUpgradeRemovesASetting",
 	`printf '\nallow-git=root\n' >> .npmrc`:                                                                    "clients/js/test/tools/install.test.js",
