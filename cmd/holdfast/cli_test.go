@@ -56,6 +56,37 @@ func TestHelp(t *testing.T) {
 	}
 }
 
+// A script must not take the help for a granted lock or a finished job.
+func TestHelpFlagBesideAnArgumentFails(t *testing.T) {
+	lines := []string{
+		"acquire deploy -h db1", "acquire deploy --try --help", "-h db1 acquire deploy", "-h db1", "member -h db1",
+		"run job df -h", "run job -qh -- true", "run -h -- true", "member -h can-stop n1",
+	}
+	for _, cmd := range allCommands(newRootCmd(cli.NewApp("test", nil, nil, nil)))[1:] {
+		lines = append(lines, strings.TrimPrefix(cmd.CommandPath(), "holdfast ")+" -h db1")
+	}
+	for _, line := range lines {
+		o := runCLI(t.Context(), nil, strings.Fields(line)...)
+		if o.code != exitFailure || o.stdout != "" || !strings.Contains(o.stderr, "nothing was done") || !strings.Contains(o.stderr, "--addr") {
+			t.Errorf("%s: %+v", line, o)
+		}
+		if takesProgram := strings.HasPrefix(line, "run ") || strings.HasPrefix(line, "conformance "); strings.Contains(o.stderr, "after --") != takesProgram {
+			t.Errorf("%s: %+v", line, o)
+		}
+	}
+}
+
+func TestPlainRequestsForHelpSucceed(t *testing.T) {
+	for _, line := range []string{
+		"-h", "help", "help run", "help member can-stop", "help run --help", "run -h", "run --try --addr db1 --help",
+		"--help run", "member -h can-stop", "completion --help", "completion bash -h",
+	} {
+		if o := runCLI(t.Context(), nil, strings.Fields(line)...); o.code != 0 || o.stderr != "" || !strings.Contains(o.stdout, "Usage:") {
+			t.Errorf("%s: %+v", line, o)
+		}
+	}
+}
+
 // docs/reference/cli.md must mention every command and flag. Those of run may be in run.md.
 func TestDocsMentionEveryCommandAndFlag(t *testing.T) {
 	for _, cmd := range allCommands(newRootCmd(cli.NewApp("test", nil, nil, nil))) {
@@ -115,6 +146,7 @@ func TestCommandErrors(t *testing.T) {
 		{[]string{"aquire"}, "unknown command \"aquire\" for \"holdfast\"\n\nDid you mean this?\n\tacquire"},
 		{[]string{"frobnicate"}, `unknown command "frobnicate"`},
 		{[]string{"--nonsense"}, "unknown flag: --nonsense\nSee 'holdfast --help'"},
+		{[]string{"completion", "bsh"}, `unknown command "bsh"`},
 		{[]string{"version", "now"}, `unexpected argument "now"`},
 		{[]string{"status", "--addr", "n1,http://n2"}, "list either URLs or native addresses"},
 		{[]string{"status", "--http", "http://n1", "--tls"}, "the --tls flags ask for https"},

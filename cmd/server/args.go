@@ -44,8 +44,6 @@ func parseArgs(args []string) (command string, sources config.Sources, err error
 	}
 	command, rest := "serve", fs.Args()
 	switch {
-	case *showHelp:
-		return "help", sources, nil
 	case *showVersion:
 		command = "version"
 	case *check:
@@ -53,10 +51,13 @@ func parseArgs(args []string) (command string, sources config.Sources, err error
 	case slices.Contains([]string{"healthcheck", "init", "check-env", "test-server", "version", "help"}, fs.Arg(0)):
 		command, rest = rest[0], rest[1:]
 	}
+	if *showHelp {
+		command = "help"
+	}
 	if command == "test-server" && fs.NFlag() > 0 {
 		err = errors.New("test-server takes no flags")
 	}
-	if len(rest) > 0 {
+	if len(rest) > 0 { // also beside -h, or "healthcheck -h HOST" would pass
 		name, _, assigns := strings.Cut(rest[0], "=")
 		if assigns {
 			name += "=…" // the value may be a secret

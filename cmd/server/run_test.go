@@ -371,6 +371,8 @@ func TestCommandLine(t *testing.T) {
 		{[]string{""}, exitUsage, "", "holdfastd: unexpected argument \"\"; see holdfastd --help\n"},
 		{[]string{"serve"}, exitUsage, "", "holdfastd: unexpected argument \"serve\"; see holdfastd --help\n"},
 		{[]string{"--version", "v"}, exitUsage, "", "holdfastd: unexpected argument \"v\"; see holdfastd --help\n"},
+		{[]string{"healthcheck", "-h", "n1"}, exitUsage, "", "holdfastd: unexpected argument \"n1\"; see holdfastd --help\n"},
+		{[]string{"--check-config", "-h", "n1"}, exitUsage, "", "holdfastd: unexpected argument \"n1\"; see holdfastd --help\n"},
 		{[]string{"healthcheck", "n1"}, exitUsage, "", "holdfastd: unexpected argument \"n1\"; see holdfastd --help\n"},
 	} {
 		code, stdout, stderr := runCommand(t, c.args)
@@ -381,8 +383,8 @@ func TestCommandLine(t *testing.T) {
 }
 
 func TestHelp(t *testing.T) {
-	for _, arg := range []string{"--help", "-h"} {
-		code, stdout, stderr := runCommand(t, []string{arg}, "HOLDFAST_MAX_KEYS=nonsense")
+	for _, arg := range []string{"--help", "-h", "healthcheck --help", "--check-config -h", "test-server -h", "--version -h"} {
+		code, stdout, stderr := runCommand(t, strings.Fields(arg), "HOLDFAST_MAX_KEYS=nonsense")
 		if code != exitOK || stderr != "" {
 			t.Errorf("exit code %d, %q", code, stderr)
 		}
