@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"holdfast/internal/connenv"
 )
 
 // This file follows redirects to the active node.
@@ -19,6 +21,7 @@ const maxRedirectHops = 3
 // redirectTarget is the node that a standby has named as the active one.
 type redirectTarget struct {
 	addr, node string
+	fromTunnel bool  // the standby was reached at a URL, so addr is of no use
 	dialErr    error // why addr could not be reached; nil if no attempt has failed yet
 }
 
@@ -28,6 +31,10 @@ func (c *Client) describeDeadRedirectLocked() string {
 	to := c.lastRedirect
 	if e := c.findEndpointLocked(to.addr, to.node); to.addr == "" || (e != nil && e.conn != nil) {
 		return ""
+	}
+	if to.fromTunnel {
+		return fmt.Sprintf("; redirected to node %q, which was not reached at any of these URLs: if that node is running, "+
+			"add its URL, or set HOLDFAST_HTTP_STANDBY=forward on the nodes", to.node)
 	}
 	if other, ok := errors.AsType[*otherClusterError](to.dialErr); ok {
 		return fmt.Sprintf("; redirected to node %q at %s, but %v: set HOLDFAST_ADVERTISE_NATIVE on that node "+
@@ -49,7 +56,7 @@ func (c *Client) describeDeadRedirectLocked() string {
 // network, or the node may have moved.
 func (c *Client) followRedirectLocked(from *conn, addr, node string) {
 	if c.lastRedirect.addr != addr || c.lastRedirect.node != node {
-		c.lastRedirect = redirectTarget{addr: addr, node: node}
+		c.lastRedirect = redirectTarget{addr: addr, node: node, fromTunnel: connenv.IsURL(from.endpoint.addr)}
 	}
 	e := c.findEndpointLocked(addr, node)
 	switch {

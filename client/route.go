@@ -9,21 +9,16 @@ import (
 // noActiveError lists the nodes that were tried. It matches ErrNoActive, and also ErrUnauthorized
 // if every node refused the client.
 type noActiveError struct {
-	tried   string
-	refusal error // may be nil
-
-	// What tried includes.
-	hasNodeReason, hasDeadRedirect bool
+	tried         string
+	hasNodeReason bool  // tried quotes why a node does not serve
+	refusal       error // may be nil
 }
 
 func (e *noActiveError) Error() string { return ErrNoActive.Error() + ": " + e.tried }
 
 func (e *noActiveError) Is(target error) bool {
-	switch target {
-	case outage.ErrNodeReason:
+	if target == outage.ErrNodeReason {
 		return e.hasNodeReason
-	case outage.ErrDeadRedirect:
-		return e.hasDeadRedirect
 	}
 	return target == ErrNoActive
 }

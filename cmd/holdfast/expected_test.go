@@ -29,7 +29,7 @@ var serverSecretVars = []string{"HOLDFAST_TOKENS_FILE", "HOLDFAST_CLUSTER_SECRET
 const (
 	adviceAuth      = "Name the auth token's file with --auth-token-file or HOLDFAST_AUTH_TOKEN_FILE, or set HOLDFAST_AUTH_TOKEN."
 	adviceScope     = "This needs an auth token with that scope and key prefix: 'holdfast token' creates one."
-	adviceForward   = "With HOLDFAST_HTTP_STANDBY=forward on the nodes, the URL of any one is enough for --addr."
+	adviceForward   = "add its URL, or set HOLDFAST_HTTP_STANDBY=forward on the nodes"
 	adviceNoTLS     = "That port does not use TLS: omit the --tls flags and use http://."
 	adviceUnknownCA = "Pass the CA certificate with --tls-ca or HOLDFAST_TLS_CA."
 )

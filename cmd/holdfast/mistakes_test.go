@@ -145,7 +145,14 @@ func TestHintForTheURLOfAStandby(t *testing.T) {
 	harness.Poll(t, "a standby in sync", func() bool {
 		return strings.Contains(nodes[0].runCLI("status").stdout, "Healthy: all 2 nodes are in sync.\n\nn1 is active")
 	})
-	if o := runCLI(t.Context(), nil, "acquire", "job", "--try", "--addr", "http://"+nodes[1].httpAddr); !strings.Contains(o.stderr, adviceForward) {
-		t.Errorf("%+v", o)
+	url := "http://" + nodes[1].httpAddr
+	waiting := nodes[1].startRun("job", "--addr", url, "--", "true")
+	try := runCLI(t.Context(), nil, "acquire", "job", "--try", "--addr", url)
+	waiting.awaitStderr()
+	for _, text := range []string{try.stderr, waiting.stderr.String()} {
+		if !strings.Contains(text, adviceForward) || strings.Contains(text, "NATIVE") || strings.Contains(text, nodes[0].nativeAddr) {
+			t.Error(text)
+		}
 	}
+	nodes[1].mustRunCLI("acquire", "job", "--try", "--addr", url+",http://"+nodes[0].httpAddr)
 }

@@ -4,11 +4,5 @@ package outage
 
 import "errors"
 
-// Targets for errors.Is.
-var (
-	// ErrNodeReason matches an error that quotes why a node does not serve.
-	ErrNodeReason = errors.New("a node has said why it does not serve")
-
-	// ErrDeadRedirect matches an error that names a redirect whose target could not be used.
-	ErrDeadRedirect = errors.New("a redirect has led nowhere")
-)
+// ErrNodeReason is a target for errors.Is. It matches an error that quotes why a node does not serve.
+var ErrNodeReason = errors.New("a node has said why it does not serve")
