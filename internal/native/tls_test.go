@@ -35,28 +35,40 @@ func withAndWithoutTLS(t *testing.T, test func(*testing.T, func(*node.Config, *C
 // stallTLS sends requests from a client that does not read, one at a time, until a response is
 // stuck below TLS with none behind it. It returns their number.
 func (f *fixture) stallTLS(slow *rawClient) (sent int) {
-	slow.nc.SetDeadline(time.Now().Add(time.Minute))
-	slow.nc.(*tls.Conn).NetConn().(*net.TCPConn).SetReadBuffer(128 << 10) // or it grows to megabytes
+	deadline := time.Now().Add(time.Minute)
 	other := f.connectRaw()
 	defer other.nc.Close()
+	slow.nc.SetDeadline(deadline)
+	other.nc.SetDeadline(deadline)
 	key := strings.Repeat("k", 500)
 	other.send(f.t, acquireRequest(1, key))
-	token := other.read(f.t).Token
+	grant := other.read(f.t)
 	for stalled := false; !stalled; sent++ {
 		other.send(f.t, acquireRequest(1, key))
-		slow.send(f.t, releaseRequest(uint32(sent+1), key, token))
-		token = other.read(f.t).Token
-		for settled := false; !settled; runtime.Gosched() {
-			settled = true
-			f.eachConn(func(c *conn) {
-				if c.remoteAddr == slow.nc.LocalAddr().String() {
-					stalled = c.tlsWriter.Buffered() > 0
-					settled = stalled || c.out.size == 0
-				}
-			})
+		slow.send(f.t, releaseRequest(uint32(sent+1), key, grant.Token))
+		grant = other.read(f.t)
+		if grant.Status != wire.StatusGranted || f.t.Failed() {
+			f.t.Fatalf("after release %d, the waiter got %v", sent+1, grant)
 		}
+		stalled = f.awaitFlush(deadline)
 	}
 	return sent
+}
+
+// awaitFlush waits until all output has been encrypted, and reports whether a socket has refused some.
+func (f *fixture) awaitFlush(deadline time.Time) (stalled bool) {
+	for ; time.Now().Before(deadline); runtime.Gosched() {
+		unwritten := 0
+		f.eachConn(func(c *conn) {
+			unwritten += c.out.size
+			stalled = stalled || c.tlsWriter.Buffered() > 0
+		})
+		if stalled || unwritten == 0 {
+			return stalled
+		}
+	}
+	f.t.Fatal("the server has not written its responses")
+	return false
 }
 
 // A slow reader gets all its responses in order: the last one that was encrypted, any behind it, and
@@ -78,7 +90,7 @@ func TestTLSSlowReader(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := startFixture(t, smallSendBuffer, withTLS(t), func(_ *node.Config, c *Config) { c.FlushTimeout = time.Minute })
+			f := startFixture(t, unixSocket, withTLS(t), func(_ *node.Config, c *Config) { c.FlushTimeout = time.Minute })
 			slow := f.connectRaw()
 			sent := f.stallTLS(slow)
 			pongs := then(f, slow)
