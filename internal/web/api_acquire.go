@@ -221,6 +221,9 @@ func (a *attempt) awaitResult(ctx context.Context, poll time.Duration) waitOutco
 func (a *attempt) recordReply(r locks.Reply) bool {
 	if r.Code == locks.Queued {
 		a.position = r.Position
+		if r.WaitLeft > 0 { // another node may have received the first request
+			a.deadline = time.Now().Add(r.WaitLeft)
+		}
 		return false
 	}
 	a.result = r

@@ -2,6 +2,7 @@ package web
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -144,5 +145,34 @@ func TestTablePanicEndsTheProcess(t *testing.T) {
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) || exit.ExitCode() != 2 || !strings.Contains(string(out), "panic: web: locks: unknown op") {
 		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// A node that has become active knows the deadline of an inherited wait only from its table.
+func TestInheritedWaitEndsOnTime(t *testing.T) {
+	for name, c := range map[string]struct {
+		firstWait   time.Duration
+		query, want string
+	}{
+		"the same wait":  {8 * time.Second, "&wait=8", `"reason":"timeout"`},
+		"no wait":        {8 * time.Second, "", `"reason":"timeout"`},
+		"time left":      {20 * time.Second, "&wait=20", "202 "},
+		"without an end": {0, "", "202 "},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newPipeServer(t, Config{})
+				defer p.shutdown()
+				p.newAcquirer()("holder", "k", 0)
+				inherited := p.server.node.Open(locks.Origin{}, discardSink{})
+				inherited.Do([]locks.Command{{Op: locks.OpAcquire, Key: []byte("k"), Wait: c.firstWait, Ticket: locks.Ticket{15: 1}}})
+				time.Sleep(7 * time.Second)
+				inherited.Close()
+				poll := postRequest(fmt.Sprintf("/v1/acquire?key=k&poll=0.5&ticket=%032d%s", 1, c.query))
+				p.requestAndExpect(poll, "202 ")
+				time.Sleep(time.Second)
+				p.requestAndExpect(poll, c.want)
+			})
+		})
 	}
 }
