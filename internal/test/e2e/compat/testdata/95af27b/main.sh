@@ -1,0 +1,14 @@
+#!/bin/sh
+# Uses what release 95af27b added to the CLI, and asks for help. It must keep working unchanged.
+set -eux
+holdfast=$1
+export HOLDFAST_ADDRS="$2"
+key=cli/list/$$
+
+token=$("$holdfast" acquire "$key")
+"$holdfast" list "$key" | grep -q "$key"
+"$holdfast" release "$key" "$token"
+
+"$holdfast" run --help >/dev/null
+"$holdfast" help member can-stop >/dev/null
+"$holdfast" run "$key" -- sh -c '[ "$0" = -h ]' -h
