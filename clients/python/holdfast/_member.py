@@ -18,6 +18,7 @@ from typing import Protocol
 from ._config import Config, split_address
 from ._connection import Connection, Listener
 from ._errors import ClosedError
+from ._fork import inode
 from ._identity import Identity
 from ._observe import ConnectionStatus
 from ._remembered import LastAddress, Remembered
@@ -45,6 +46,7 @@ class Host(Protocol):
 
     config: Config
     remembered: Remembered
+    inodes: dict[int, int | None]
 
     def joined(self, member: Member, connection: Connection) -> None: ...
 
@@ -297,6 +299,7 @@ class Member:
         await connection.hello()
 
     def _set_up(self, sock: socket.socket) -> None:
+        self._host.inodes[sock.fileno()] = inode(sock.fileno())
         sock.setblocking(False)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         if USER_TIMEOUT:

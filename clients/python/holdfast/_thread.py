@@ -4,19 +4,19 @@ from __future__ import annotations
 
 import asyncio
 import atexit
-import os
+import selectors
 import sys
 import threading
 import weakref
 from collections.abc import Callable, Coroutine
-from concurrent.futures import Future
 from contextlib import closing, suppress
 from contextvars import Context
 from typing import Any, Generic, NoReturn, TypeVar
 
-from . import _errors
+from . import _errors, _fork
 from ._config import Config
 from ._core import Core
+from ._green import private_selector
 from ._group import CANCELLED_CLEANUP_TIME
 from ._waiting import now
 
@@ -24,10 +24,6 @@ T = TypeVar("T")
 
 # On Windows, Ctrl-C does not interrupt the wait for a lock, so the main thread waits only this long at a time.
 INTERRUPT_POLL = 0.1
-
-# Our loops, with the other clients that each one runs. There are none, except under gevent and eventlet: their threads
-# share one system thread, and asyncio allows one running loop in each.
-_guests: dict[asyncio.AbstractEventLoop, list[Future[None]]] = {}
 
 
 class Cancelled(Exception):
@@ -113,21 +109,14 @@ class Job(Generic[T]):
         raise Cancelled
 
 
-def _running_loop() -> asyncio.AbstractEventLoop | None:
-    try:
-        return asyncio.get_running_loop()
-    except RuntimeError:
-        return None
-
-
 class _Loop(asyncio.SelectorEventLoop):
-    def __init__(self) -> None:
-        super().__init__()
-        self._forks = _forks
+    def __init__(self, selector: selectors.BaseSelector | None) -> None:
+        self._process = _fork.noticed
+        super().__init__(selector)
 
     def time(self) -> float:
         """The loop asks before it runs any callback."""
-        if self._forks != _forks:  # a green thread survives a fork, but must leave its work to the parent
+        if self._process != _fork.noticed:  # a green thread survives a fork, but must leave its work to the parent
             threading.Event().wait()
         return now()
 
@@ -142,17 +131,18 @@ class Starter:
     def __init__(self, config: Config) -> None:
         self.closed = False
         self._config = config
-        self._threads: dict[int, CoreThread] = {}  # by _forks
+        self._threads: dict[_fork.Process, CoreThread] = {}
 
     def __reduce__(self) -> NoReturn:
         raise TypeError("a Client cannot be pickled or passed to another process: make one there")
 
     def start(self) -> CoreThread:
         if not self.closed:
-            thread = self._threads.get(_forks) or self._threads.setdefault(_forks, CoreThread(self._config))
+            process = _fork.notice_fork()
+            thread = self._threads.get(process) or self._threads.setdefault(process, CoreThread(self._config))
             if error := thread.start():
-                if self._threads.get(_forks) is thread:
-                    self._threads.pop(_forks, None)
+                if self._threads.get(process) is thread:
+                    self._threads.pop(process, None)
                 raise error
             if not self.closed:
                 return thread
@@ -161,7 +151,7 @@ class Starter:
 
     def close(self, wait: bool = True) -> None:
         self.closed = True
-        if thread := self._threads.get(_forks):
+        if thread := self._threads.get(_fork.notice_fork()):
             thread.close(wait)
 
 
@@ -174,6 +164,7 @@ class CoreThread:
         if sys.is_finalizing():
             raise _errors.ClosedError("the interpreter is shutting down")
         self._config = config
+        self._process = _fork.noticed
         self._jobs: set[Job[Any]] = set()
         self._ending = False  # the loop takes no more work
         self._ended = threading.Event()
@@ -185,7 +176,8 @@ class CoreThread:
 
     @property
     def is_current(self) -> bool:
-        return self._runners[:1] == [threading.current_thread()]
+        # After a fork in C, a new thread can get the ID of the parent's, and with it that Thread object.
+        return self._runners[:1] == [threading.current_thread()] and self._process == _fork.notice_fork()
 
     def _refuse_own_thread(self) -> None:
         if self.is_current:
@@ -205,33 +197,17 @@ class CoreThread:
         if not self.is_current:
             return
         try:
-            running = _running_loop()
-            if running is not None and running in _guests:
-                _guests[running].append(asyncio.run_coroutine_threadsafe(self._live(), running))
-                return
             # Not asyncio.Runner: it needs a thread more to end, and at the end of a program Python 3.12 has none to give.
             # Not the program's kind of loop either: only this one cooperates with gevent and eventlet.
-            with closing(_Loop()) as loop:
-                self._host(loop)
+            with private_selector() as selector, closing(_Loop(selector)) as loop, closing(self._live()) as life:
+                loop.run_until_complete(life)
         except Exception as error:
             if self._started:
                 raise
             self._failure = error
             self._starting.release()
 
-    def _host(self, loop: asyncio.AbstractEventLoop) -> None:
-        guests = _guests[loop] = []
-        try:
-            with closing(self._live()) as life:
-                loop.run_until_complete(life)
-            while guests:
-                loop.run_until_complete(asyncio.wrap_future(guests[0], loop=loop))
-                del guests[0]
-        finally:
-            del _guests[loop]
-
     async def _live(self) -> None:
-        self._runners[0] = threading.current_thread()  # another one for a guest
         self._end = asyncio.Event()
         core = self.core = Core(self._config)
         _threads.add(self)
@@ -251,7 +227,7 @@ class CoreThread:
     @property
     def _is_frozen(self) -> bool:
         """Whether the thread will never run again: after a fork, and after the last exit handler."""
-        return self.core.forked or sys.is_finalizing()
+        return self._process != _fork.notice_fork() or sys.is_finalizing()
 
     def soon(self, callback: Callable[..., object], *args: object) -> None:
         """Has callback called in the loop's thread, unless the client has ended."""
@@ -305,23 +281,12 @@ class CoreThread:
         self.soon(self._end.set)
         if wait and not self._is_frozen and not self.is_current:
             self._ended.wait()
-            if not _guests.get(self.core.loop):
-                self._runners[0].join()
+            self._runners[0].join()
 
 
 _threads: weakref.WeakSet[CoreThread] = weakref.WeakSet()
 
-_forks = 0  # that lie between the import and this process
 _program_ends = False
-
-
-def _after_fork() -> None:
-    global _forks
-    _forks += 1
-
-
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_after_fork)
 
 
 def _stop_daemon() -> None:

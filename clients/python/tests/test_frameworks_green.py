@@ -1,10 +1,11 @@
-"""A program that gevent or eventlet patches only after it has imported the client, as under `gunicorn --preload`."""
+"""Programs that gevent or eventlet patches, possibly after they have imported the client, as under `gunicorn --preload`."""
 
 import itertools
 import socket
 import subprocess
 import sys
 import tempfile
+import textwrap
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -95,3 +96,52 @@ class Preloaded(ProgramTest):
                         for thread in threads:
                             step(thread)
                     print(len(tokens))""", "6")
+
+
+class HiddenLoop(ProgramTest):
+    """The client's event loop shares its system thread with the program's green threads."""
+
+    def check_patched(self, script: str, output: str) -> None:
+        for patch in PATCHES:
+            with self.subTest(patch):
+                prelude = f"import contextlib, io\nwith contextlib.redirect_stderr(io.StringIO()):\n    {patch}\n"
+                self.check(prelude + textwrap.dedent(script), output)
+
+    def test_no_green_thread_sees_it_while_it_waits_or_calls_back(self) -> None:
+        self.check_patched("""
+            import asyncio, greenlet, holdfast, threading, time
+            seen, switches = set(), []
+            def look():
+                seen.add((asyncio._get_running_loop(), *sys.get_asyncgen_hooks()))
+            def observer(event):  # it switches, as a handler of the log may
+                thread = threading.Thread(target=look)
+                thread.start()
+                thread.join()
+            def tracer(*switch):
+                switches.append(switch)
+            greenlet.settrace(tracer)
+            clients = [holdfast.Client(address.replace("127.0.0.1", "localhost"), observer=observer) for _ in range(3)]
+            for client in clients:
+                client.status()
+            for client in clients:
+                with client.lock(key, wait=20):
+                    look()
+            for client in clients:
+                client.close()
+                look()
+            print(seen, greenlet.gettrace() is tracer, len(switches) > 0)""", "{(None, None, None)} True True")
+
+    def test_the_program_runs_a_loop_of_its_own(self) -> None:
+        self.check_patched("""
+            import asyncio, holdfast
+            early, late = holdfast.Client(address), holdfast.Client(address)
+            async def main():
+                task = asyncio.current_task()
+                with late.lock(key + " late", wait=20) as lock:
+                    await asyncio.sleep(0)
+                    lock.extend()
+                print(asyncio.current_task() is task, end=" ")
+            with early.lock(key, wait=20):
+                asyncio.run(main())
+            with late.lock(key, wait=20) as lock:
+                print(lock.held)""", "True True")

@@ -71,7 +71,7 @@ func runMypy(t *testing.T, args ...string) {
 // node, and a cluster whose nodes fail and restart.
 func TestPythonClient(t *testing.T) {
 	t.Parallel()
-	frameworks := pythonFiles(t, frameworkTests)
+	frameworks := append(pythonFiles(t, frameworkTests), serverTests)
 	files := slices.DeleteFunc(pythonFiles(t, "tests/test*.py"), func(file string) bool { return slices.Contains(frameworks, file) })
 	for _, python := range harness.Runtimes(t, "python") {
 		t.Run(python.Name, func(t *testing.T) {
@@ -90,6 +90,15 @@ const sampleTests = "tests/test_frameworks_samples.py"
 func TestPythonFrameworkSamples(t *testing.T) {
 	t.Parallel()
 	runPythonTests(t, harness.PinnedRuntime(t, "python-newest"), []string{sampleTests})
+}
+
+// serverTests needs uWSGI and tools/runtimes/servers.txt.
+const serverTests = "tests/test_servers.py"
+
+func TestPythonServers(t *testing.T) {
+	t.Parallel()
+	harness.FullTier(t)
+	runPythonTests(t, harness.PinnedRuntime(t, "wsgi-servers"), []string{serverTests})
 }
 
 func TestPythonFrameworks(t *testing.T) {

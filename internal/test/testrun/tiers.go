@@ -12,7 +12,7 @@ import (
 // These tests of e2e and docs have stages of their own.
 var (
 	typeChecks   = []string{"TestPythonTypes", "TestJavaScriptTypes", "TestGoSamplesCompile", "TestReadmeNamesExistingChecks"}
-	scriptSuites = []string{"TestPythonClient", "TestPythonFrameworks", "TestPythonFrameworkSamples", "TestJavaScriptClient", "TestJavaScriptTools"}
+	scriptSuites = []string{"TestPythonClient", "TestPythonFrameworks", "TestPythonFrameworkSamples", "TestPythonServers", "TestJavaScriptClient", "TestJavaScriptTools"}
 	javaBuilds   = []string{"TestJavaBuilds"}
 	javaSuites   = []string{"TestJavaClient"}
 	javaReleases = []string{"TestJavaRelease"}

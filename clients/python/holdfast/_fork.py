@@ -1,0 +1,52 @@
+"""Detects forks, including those made in C, as by uWSGI, which run none of Python's fork hooks."""
+
+from __future__ import annotations
+
+import os
+import weakref
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from ._core import Core
+
+Process = tuple[int, int]  # the number of hooked forks since the import, because a PID can repeat, and the PID
+
+_hooked_forks = 0
+_cores: dict[weakref.ref[Core], Process] = {}  # not a WeakSet, which cannot be copied while another thread adds to it
+
+noticed: Process = (0, os.getpid())  # the latest result of `notice_fork`
+
+
+def notice_fork() -> Process:
+    """Returns the current process, after leaving all inherited cores to the parent. Threads may call it concurrently."""
+    global noticed
+    process = (_hooked_forks, os.getpid())
+    if process != noticed:
+        for reference, owner in _cores.copy().items():
+            core = reference()
+            if core is not None and owner != process and not core.forked:
+                core.leave_to_parent()
+        noticed = process
+    return process
+
+
+def register(core: Core) -> None:
+    _cores[weakref.ref(core, _cores.pop)] = notice_fork()
+
+
+def inode(descriptor: int) -> int | None:
+    """Identifies an open socket. A child may close and reuse a descriptor before it notices the fork."""
+    try:
+        return os.fstat(descriptor).st_ino if hasattr(os, "fork") else None
+    except OSError:
+        return None
+
+
+def _after_fork() -> None:
+    global _hooked_forks
+    _hooked_forks += 1
+    notice_fork()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_after_fork)

@@ -1,0 +1,17 @@
+"""A WSGI application that uses its client while it is imported, and keeps a lock from then on."""
+
+import os
+from typing import Any
+
+import holdfast
+
+client = holdfast.Client.from_env()
+importer = os.getpid()
+lock = client.lock(f"startup/{importer}", lease=600)
+lock.acquire()
+
+
+def application(environ: Any, start_response: Any) -> Any:
+    import shop  # Django must be loaded after gevent's patch, which a preloading server applies only in its workers
+
+    return shop.application(environ, start_response)
