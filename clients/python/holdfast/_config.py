@@ -37,6 +37,11 @@ def in_seconds(duration: Duration) -> float:
     return duration.total_seconds() if isinstance(duration, timedelta) else duration
 
 
+def wait_seconds(wait: Duration | None) -> float | None:
+    """Returns None for no limit, which True also means, as in threading.Lock.acquire."""
+    return None if wait is None or wait is True else in_seconds(wait)
+
+
 class FileToken(str):
     """An auth token from a file. It is a string so that it passes through the constructors as `auth_token`."""
 
