@@ -12,12 +12,15 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from . import _wire
 from ._label import Label, encode_label
 from ._observe import Observer
 from ._version import __version__
+
+if TYPE_CHECKING:
+    from ._hold import Hold
 
 SOFTWARE = f"holdfast-python/{__version__}"
 
@@ -194,6 +197,7 @@ class Wish(NamedTuple):
     value: bytes = b""
     weight: int = 1  # `flags` omits WEIGHT: a request that only finds the ticket must suit any node
     owner: bytes = b""  # empty = the client's
+    blockers: tuple[Hold, ...] = ()  # of the key, which cannot be released while this acquire waits; see _deadlock.py
 
     @property
     def is_named(self) -> bool:

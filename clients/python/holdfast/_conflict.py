@@ -32,6 +32,10 @@ class KeyIndex:
         if not holds:
             self._holds.pop(hold.key, None)
 
+    def holds_of(self, key: str) -> list[Hold]:
+        """Any thread may call it."""
+        return list(self._holds.get(key, {}).copy())
+
     def expects_notice(self, wish: Wish, token: int) -> bool:
         """Whether a conflicting lock with a lower token is held, so that the notice of its loss may be in flight."""
         return wish.key in self._holds and any(old.held and old.token < token for old in self._conflicts(wish, token))

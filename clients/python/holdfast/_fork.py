@@ -34,6 +34,10 @@ def register(core: Core) -> None:
     _cores[weakref.ref(core, _cores.pop)] = notice_fork()
 
 
+def cores() -> list[Core]:
+    return [core for reference in _cores.copy() if (core := reference()) is not None]
+
+
 def inode(descriptor: int) -> int | None:
     """Identifies an open socket. A child may close and reuse a descriptor before it notices the fork."""
     try:

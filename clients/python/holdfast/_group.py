@@ -33,12 +33,14 @@ class Group:
 
     def __init__(self, core: Core) -> None:
         self.core = core
+        self.claim: Owner | None = None  # from the start of the acquire
         self._holds: list[Hold] = []
         self._owner: Owner | None = None  # from the last grant to the first loss
         self._cleanups: list[Cleanup] = []
 
     async def acquire(self, wishes: Sequence[Wish], wait: float | None, owner: Owner) -> Group:
         """Acquires all keys or none. While it waits for one it holds only earlier ones, so no cycle can form."""
+        self.claim = owner
         try:
             await self._acquire_each(wishes, None if wait is None else now() + wait)
         except BaseException as error:
