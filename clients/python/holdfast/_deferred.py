@@ -7,6 +7,7 @@ import contextlib
 import functools
 import inspect
 from collections.abc import AsyncIterator, Callable, Iterator
+from types import CoroutineType
 from typing import NoReturn, TypeVar
 
 T = TypeVar("T")
@@ -26,6 +27,12 @@ async def _async_manager() -> AsyncIterator[None]:
 
 _MANAGERS = (type(_manager()), type(_async_manager()))  # contextlib does not export these classes
 
+# Every function that those decorators make has the same code.
+_MANAGER_CODES = (_manager.__code__, _async_manager.__code__)
+
+# The special methods in which an object does its work.
+_WORK_METHODS = {"__call__", "__enter__", "__aenter__", "__iter__", "__aiter__", "__next__", "__anext__", "__await__"}
+
 # What a decorator may make of a generator without running it.
 _LAZY = (Iterator, AsyncIterator, contextlib.AbstractContextManager, contextlib.AbstractAsyncContextManager)
 
@@ -33,6 +40,29 @@ _LAZY = (Iterator, AsyncIterator, contextlib.AbstractContextManager, contextlib.
 def refuse_generator(function: object) -> None:
     if _is_generator_function(function):
         raise TypeError(_MESSAGE)
+
+
+def refuse_unlockable(function: object) -> None:
+    """Refuses to decorate what is known to do its work after the call, or without one."""
+    if not callable(function):
+        raise TypeError(f"a lock cannot decorate a {type(function).__name__}: put it directly above the function")
+    if inspect.isclass(function) and _has_methods(function):
+        raise TypeError("a lock cannot decorate a class, whose methods would run without it: decorate them, or __init__")
+    body = body_of(function)
+    refuse_generator(function)
+    refuse_generator(body)
+    if any(getattr(body, "__code__", None) is code for code in _MANAGER_CODES):
+        raise TypeError(_MESSAGE)
+
+
+def _has_methods(cls: type) -> bool:
+    """Whether its constructor, which a decorator does lock, is not all of its work."""
+    return any(
+        (name in _WORK_METHODS or not name.startswith("_"))
+        and (inspect.isfunction(member) or isinstance(member, (classmethod, staticmethod)))
+        for base in cls.__mro__
+        for name, member in vars(base).items()
+    )
 
 
 def finished(function: Callable[..., object], result: T, awaited: bool = False) -> T:
@@ -44,7 +74,7 @@ def finished(function: Callable[..., object], result: T, awaited: bool = False) 
         deferred = isinstance(result, _LAZY)
     else:
         deferred = inspect.iscoroutinefunction(original) and not awaited and inspect.isawaitable(result)
-    if not (deferred or inspect.iscoroutine(result) or isinstance(result, _MANAGERS)):
+    if not (deferred or issubclass(type(result), (CoroutineType, *_MANAGERS))):  # isinstance would evaluate a lazy object
         return result
     _refuse(result)
 

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import functools
 import inspect
 import sys
 from collections.abc import Callable, Mapping, Sequence
+from inspect import Parameter
+from typing import Any
 
 KeyFunction = Callable[..., str]
 KeyOfCall = Callable[[Sequence[object], Mapping[str, object]], str]
@@ -19,18 +22,96 @@ def split_key(key: str | KeyFunction) -> tuple[str, KeyFunction | None]:
 
 def bind_by_name(key: KeyFunction, function: Callable[..., object]) -> KeyOfCall:
     """Passes the arguments by name and with their defaults, so that the key does not depend on how a call is written."""
-    signature = _signature(function)
+    wanted, takes_others = _names_of(key)
+    signature, fixed = _as_called(function, wanted)
+    declared = _signature(function).parameters
+    fixed = {name: value for name, value in fixed.items() if name in wanted or (takes_others and name in declared)}
     names = [name for name, parameter in signature.parameters.items() if parameter.kind is not parameter.VAR_KEYWORD]
     takes_any_name = len(names) < len(signature.parameters)
-    _check_accepts(key, names, takes_any_name)
+    _check_accepts(key, [*fixed, *names], takes_any_name)
 
     def key_of_call(args: Sequence[object], kwargs: Mapping[str, object]) -> str:
-        bound = signature.bind(*args, **kwargs)
+        try:
+            bound = signature.bind(*args, **kwargs)
+        except TypeError as error:
+            if not (wanted and hasattr(function, "__wrapped__")):
+                raise
+            known = {**_certain_arguments(signature, args, kwargs), **fixed}
+            if not wanted <= known.keys():
+                advice = "if a decorator below the lock supplies arguments, pass the key's by name"
+                raise TypeError(f"{error}; {advice}") from None
+            return key(**{name: value for name, value in known.items() if takes_others or name in wanted})
         bound.apply_defaults()
         named = {name: bound.arguments[name] for name in names}
-        return key(**{**kwargs, **named})
+        return key(**{**kwargs, **fixed, **named})
 
     return key_of_call
+
+
+def _names_of(key: KeyFunction) -> tuple[set[str], bool]:
+    """Returns the arguments that a key function names, and whether it takes others."""
+    try:
+        parameters = _signature(key).parameters.values()
+    except ValueError:  # a built-in, such as str.format, may have no signature
+        return set(), True
+    names = {each.name for each in parameters if each.kind in (Parameter.POSITIONAL_OR_KEYWORD, Parameter.KEYWORD_ONLY)}
+    return names, any(each.kind is Parameter.VAR_KEYWORD for each in parameters)
+
+
+def _as_called(function: Any, wanted: set[str]) -> tuple[inspect.Signature, dict[str, object]]:
+    """Returns the signature that a call must fit, and the arguments that a bound method or a partial puts before the call's.
+
+    inspect.signature follows `__wrapped__` past both, and past a wrapper that declares other parameters."""
+    wrapped = getattr(function, "__wrapped__", None)
+    if inspect.ismethod(function):
+        inner, _ = _as_called(function.__func__, wanted)
+        return _with_fixed(inner, [function.__self__], {})
+    if getattr(function, "__signature__", None) is not getattr(wrapped, "__signature__", None):  # not merely copied
+        return _signature(function), {}
+    if isinstance(function, functools.partial):
+        inner, earlier = _as_called(function.func, wanted)
+        signature, fixed = _with_fixed(inner, function.args, function.keywords)
+        return signature, earlier | fixed
+    if wrapped is None or inspect.isclass(function):
+        return _signature(function), {}
+    inner, fixed = _as_called(wrapped, wanted)
+    if inspect.isfunction(function):
+        own = _signature(function, follow_wrapped=False)
+        outside, inside = _positions(own), _positions(inner)
+        moved = any(outside[name] != inside.get(name) for name in wanted & outside.keys())
+        if moved and wanted <= own.parameters.keys():
+            return own, {}
+    return inner, fixed
+
+
+def _with_fixed(
+    signature: inspect.Signature, args: Sequence[object], keywords: Mapping[str, object]
+) -> tuple[inspect.Signature, dict[str, object]]:
+    """Returns the signature of a partial with these arguments, and the positional ones by name."""
+
+    def stand_in(*_: object, **__: object) -> None:
+        pass
+
+    vars(stand_in)["__signature__"] = signature
+    return _signature(functools.partial(stand_in, *args, **keywords)), dict(zip(_positions(signature), args))
+
+
+def _positions(signature: inspect.Signature) -> dict[str, int]:
+    positional = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)
+    return {each.name: at for at, each in enumerate(signature.parameters.values()) if each.kind in positional}
+
+
+def _certain_arguments(signature: inspect.Signature, args: Sequence[object], kwargs: Mapping[str, object]) -> dict[str, object]:
+    """Returns what is known of a call whose wrapper adds or removes arguments. Unless only keywords are concerned, the
+    positional arguments may belong to other parameters."""
+    positions = _positions(signature)
+    given = dict(zip(positions, args))
+    parameters = signature.parameters.values()
+    defaults = {each.name: each.default for each in parameters if each.default is not Parameter.empty}
+    known = {**defaults, **given, **kwargs}
+    if len(given) == len(args) and positions.keys() <= known.keys() and not given.keys() & kwargs.keys():
+        return known
+    return dict(kwargs)
 
 
 def _check_accepts(key: KeyFunction, names: list[str], may_need_more: bool) -> None:
@@ -46,8 +127,8 @@ def _check_accepts(key: KeyFunction, names: list[str], may_need_more: bool) -> N
         raise TypeError(f"key: the function does not fit: {error}; {advice}") from None
 
 
-def _signature(function: Callable[..., object]) -> inspect.Signature:
+def _signature(function: Callable[..., object], follow_wrapped: bool = True) -> inspect.Signature:
     if sys.version_info >= (3, 14):  # an annotation may name a class that is not defined yet
         from annotationlib import Format
-        return inspect.signature(function, annotation_format=Format.FORWARDREF)
-    return inspect.signature(function)
+        return inspect.signature(function, follow_wrapped=follow_wrapped, annotation_format=Format.FORWARDREF)
+    return inspect.signature(function, follow_wrapped=follow_wrapped)

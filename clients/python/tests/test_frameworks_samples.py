@@ -221,6 +221,26 @@ class Django(HandlerTest):
             self.sample.after_save.assert_called_once()
 
 
+class MethodDecorator(HandlerTest):
+    async def test_each_call_holds_the_key_of_its_arguments(self) -> None:
+        method_decorator = library("django.utils.decorators").method_decorator
+        client = self.server.client()
+        async_client = await self.enterAsyncContext(holdfast.AsyncClient(self.server.address))
+
+        class Shop:
+            prefix = "orders"
+
+            @method_decorator(client.lock(lambda order_id, carrier: f"orders/{order_id}"))
+            def ship(self, order_id: int, carrier: str = "post") -> bool:
+                return client.locked("orders/7")
+
+            @method_decorator(async_client.lock(lambda self, order_id: f"{self.prefix}/{order_id}"))
+            async def cancel(self, order_id: int) -> bool:
+                return client.locked("orders/7")
+
+        self.assertEqual([Shop().ship(7, "courier"), Shop().ship(order_id=7), await Shop().cancel(7)], [True] * 3)
+
+
 class Conftest(unittest.TestCase):
     def setUp(self) -> None:
         self.enterContext(mock.patch.dict(os.environ, HOLDFASTD=SERVER))
