@@ -120,14 +120,18 @@ async def wait_until(future: asyncio.Future[bool], until: float | None, call_at:
 class Bell:
     """Wakes everybody who waits for it at the moment, in the order in which they came."""
 
-    __slots__ = ("_waiting",)
+    __slots__ = ("_also", "_waiting")
 
-    def __init__(self) -> None:
+    def __init__(self, also: Bell | None = None) -> None:
+        """`also` rings whenever this one does."""
+        self._also = also
         self._waiting: dict[asyncio.Future[bool], None] = {}
 
     def ring(self) -> None:
         for future in self._waiting:
             wake(future, True)
+        if self._also is not None:
+            self._also.ring()
 
     async def wait(self, until: float | None = None) -> bool:
         """Returns True once the bell rings, False if until comes first."""

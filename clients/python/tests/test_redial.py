@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from collections import Counter
 from collections.abc import Awaitable, Callable
 from typing import Any
 from unittest import mock
 
+import holdfast
+from holdfast import _wire
 from holdfast._connection import Connection
 from holdfast._member import Member
+from holdfast._trip import Trip
 from simulated import SimulatedNode, SimulatedTest
 
 NEVER = 86_400  # a reconnect interval that finds no node
@@ -96,6 +100,34 @@ class Redial(SimulatedTest):
         refused = await self.stop(node, 60)
         await asyncio.gather(*(lock.release() for lock in locks), asyncio.sleep(60), return_exceptions=True)
         self.assertIn(len(refused), range(25, 30))
+
+    async def test_failed_dials_wake_no_call_that_only_waits(self) -> None:
+        client, node = await self.connect(addresses=["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"], patient=True)
+        released, extended = client.lock("released"), client.lock("extended")
+        for lock in released, extended:
+            node.token += 1
+            await lock.acquire()
+        refused = await self.stop(node, 60)
+        with mock.patch.object(Trip, "_look", autospec=True, side_effect=Trip._look) as look:
+            calls = released.release(), extended.extend(), client.lock("a").acquire(), client.lock("b").acquire(wait=60)
+            tasks = [asyncio.create_task(call) for call in calls]
+            await asyncio.sleep(4.5)
+        wakeups = Counter(call.args[0] for call in look.call_args_list)
+        self.assertGreater(len(refused), 60)
+        self.assertEqual(sorted(wakeups.values()), [1, 1, 1, 5])  # the limited wait checks for a stall once a second
+        await client.close()
+        await asyncio.gather(*tasks, return_exceptions=True)
+
+    async def test_a_refusal_ends_a_waiting_release_at_once(self) -> None:
+        client, node = await self.connect(addresses=["127.0.0.1:1", "127.0.0.1:2"])
+        lock = client.lock("jobs")
+        await lock.acquire()
+        await self.stop(node, 1)
+        node.intercept("H", lambda request: request.refuse(_wire.UNAUTHENTICATED), times=100)
+        began = self.now
+        with self.assertRaises(holdfast.UnauthorizedError):
+            await lock.release()
+        self.assertLess(self.now - began, 1.25)
 
     async def test_waiting_acquires_and_replays_keep_the_reconnect_interval(self) -> None:
         client, node = await self.connect(features=1, patient=True)
