@@ -9,9 +9,11 @@ import os
 import re
 import ssl
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from ._config import DEFAULT_ADDRESS, DEFAULT_PORT, MAX_ADDRESSES, MAX_AUTH, FileToken, refuse_login, split_address
+from ._key_pair import load_renewable
 
 log = logging.getLogger("holdfast")
 
@@ -148,7 +150,7 @@ def _tls(required: bool) -> ssl.SSLContext | bool:
         raise ValueError("HOLDFAST_TLS_CA: the file holds no PEM certificate") from None
     if cert:
         try:
-            context.load_cert_chain(cert, key, password="")  # without a password, OpenSSL would prompt for one
+            load_renewable(context, cert, key, partial(ssl.create_default_context, cadata=pem))
         except OSError as error:
             raise ValueError(f"HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY: cannot load the key pair: {error.strerror}") from None
     return context

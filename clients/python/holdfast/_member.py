@@ -20,6 +20,7 @@ from ._connection import Connection, Listener
 from ._errors import ClosedError
 from ._fork import inode
 from ._identity import Identity
+from ._key_pair import renewed
 from ._observe import ConnectionStatus
 from ._remembered import LastAddress, Remembered
 from ._resolve import Resolved, ip_of, resolve, until_resolved
@@ -293,7 +294,7 @@ class Member:
         await loop.create_connection(
             lambda: connection,
             sock=self.socket,
-            ssl=self._config.tls,
+            ssl=renewed(self._config.tls),
             server_hostname=(self._config.tls_server_name or host) if self._config.tls else None,
         )
         await connection.hello()
