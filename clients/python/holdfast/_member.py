@@ -34,6 +34,11 @@ ADDRESS_TIMEOUT = 2.0  # of dialling one address of a name that has more
 LONG_STALL = 1.0  # of this process, after which the node may have stopped waiting for the hello
 SLOW_LOOKUP = 0.25  # after which the IP address that last worked is tried; also the pause between such tries
 
+# An attempt may hang for as long as a release is retried, although a new one would succeed. It must not be cut short,
+# because a slow link needs that time. So while an urgent request waits, further attempts start beside it.
+OVERLAP_EVERY = 1.0
+MAX_ATTEMPTS = 6  # of one member at a time, even if they outlast CONNECT_TIMEOUT
+
 USER_TIMEOUT: int = getattr(socket, "TCP_USER_TIMEOUT", 0)  # 0 = this system has none
 
 # Keeps an address that nodes name, but which cannot be reached, from being
@@ -47,6 +52,7 @@ class Host(Protocol):
 
     config: Config
     remembered: Remembered
+    urgent_waiters: int
     inodes: dict[int, int | None]
 
     def joined(self, member: Member, connection: Connection) -> None: ...
@@ -65,6 +71,7 @@ class Member:
         self.address = address
         self.followed = followed  # named by a node, not configured: not dialled again once it ends
         self.scout = False  # see _scouts.py; implies followed
+        self.spare = False  # another member dials the same address, so its attempts never overlap
         self.target = ""  # the IP address to dial; empty = any of the host's
         self.reported: Identity | None = None  # what the welcome must match; None = accept any node
         self.redirector: Identity | None = None  # of the node whose redirect leads here
@@ -77,6 +84,8 @@ class Member:
         self._host = host
         self._config = host.config
         self._listener = listener
+        self._principal = self  # for whom it dials
+        self._attempts: dict[asyncio.Task[Connection | Exception], Member] = {}  # in flight, oldest first, with who dials
         self._last_refused = ""  # why this attempt refused the server at the last address, unless the lookup then succeeded
         self._kicked = False
         self._kick = Bell()
@@ -92,6 +101,9 @@ class Member:
         """Makes the next attempt begin at most `interval` after the start of the last."""
         self._kicked, self._kick_interval = True, interval
         self._kick.ring()
+
+    def sockets(self) -> list[socket.socket]:
+        return [dialler.socket for dialler in (self, *self._attempts.values()) if dialler.socket is not None]
 
     def status(self) -> ConnectionStatus:
         connection = self.connection
@@ -198,27 +210,81 @@ class Member:
         if lookup is not None and not lookup.cancel() and not lookup.cancelled():
             lookup.exception()  # or asyncio would log it
 
-    async def _dial(self, again: bool = False) -> Connection | None:
+    async def _dial(self) -> Connection | None:
+        """Joins with the first attempt that succeeds, and ends the others. Returns None when all have failed."""
+        self._kicked = False
+        try:
+            connection = await self._first_connection()
+        except asyncio.CancelledError:
+            await asyncio.gather(*self._end_attempts(), return_exceptions=True)
+            raise
+        self._end_attempts()
+        if connection is not None:
+            self._kicked = False
+            self._host.joined(self, connection)
+        return connection
+
+    async def _first_connection(self) -> Connection | None:
+        self._start_attempt(self)
+        due = now() + OVERLAP_EVERY
+        while self._attempts:
+            done, _ = await asyncio.wait(self._attempts, timeout=due - now(), return_when=asyncio.FIRST_COMPLETED)
+            for attempt in [each for each in self._attempts if each in done]:
+                is_oldest = attempt is next(iter(self._attempts))
+                dialler, outcome = self._attempts.pop(attempt), attempt.result()
+                if isinstance(outcome, Connection):
+                    self._take_lookup_from(dialler)
+                    return outcome
+                if is_oldest:  # callers give up after failures, which they must not while an older attempt may succeed
+                    self._host.failed(self, outcome)
+            if not done:
+                due = now() + OVERLAP_EVERY
+                if self._host.urgent_waiters and not self.spare and len(self._attempts) < MAX_ATTEMPTS:
+                    self._start_attempt(self._deputy())
+        return None
+
+    def _take_lookup_from(self, winner: Member) -> None:
+        if winner is not self:
+            self._discard_lookup()
+            self._lookup = winner._lookup
+
+    def _deputy(self) -> Member:
+        """Returns a member that makes one attempt for this one, with a socket and a lookup of its own."""
+        deputy = Member(self._host, self._listener, self.address)
+        deputy.target, deputy._principal = self.target, self
+        return deputy
+
+    def _start_attempt(self, dialler: Member) -> None:
+        self.dialled = now()
+        self._attempts[asyncio.create_task(dialler._attempt())] = dialler
+
+    def _end_attempts(self) -> list[asyncio.Task[Connection | Exception]]:
+        attempts, self._attempts = self._attempts, {}
+        for attempt, dialler in attempts.items():
+            attempt.cancel()
+            if attempt.done() and not attempt.cancelled() and isinstance(outcome := attempt.result(), Connection):
+                outcome.close(ClosedError("the connection is not needed"))
+            if dialler is not self:
+                dialler._discard_lookup()
+        return list(attempts)
+
+    async def _attempt(self, again: bool = False) -> Connection | Exception:
         last = None if self.target else self._host.remembered.get(self.address)
-        self._kicked, self.dialled, self._last_refused = False, now(), ""
+        self._last_refused = ""
         if last is None:
             self._discard_lookup()
         timeout = NodeTimeout(CONNECT_TIMEOUT)
         try:
             async with timeout:
-                connection = await (self._reopen(last) if last else self._open(self._connect))
+                return await (self._reopen(last) if last else self._open(self._connect))
         except Exception as error:  # of any kind: callers wait for the outcome of this attempt
             self._discard_lookup()
             if timeout.stalled > LONG_STALL and not again:
-                return await self._dial(again=True)
+                return await self._attempt(again=True)
             failure = _explained(error)
             if last and self._last_refused:
                 failure = ConnectionError(f"{failure}; at its last address, {last.ip}: {self._last_refused}")
-            self._host.failed(self, failure)
-            return None
-        self._kicked = False
-        self._host.joined(self, connection)
-        return connection
+            return failure
 
     async def _reopen(self, last: LastAddress) -> Connection:
         """Opens a connection to a name that has worked before. While its lookup fails or is slow, it tries `last`, and
@@ -266,9 +332,10 @@ class Member:
     def _refusal(self, earlier: Identity | None, found: Identity) -> str:
         if earlier and not earlier.matches(found):
             self._last_refused = "not a node of the cluster that was last seen there"
-        if self.redirector and (reason := self.redirector.redirect_refusal(found)):
+        redirector, reported = self._principal.redirector, self._principal.reported
+        if redirector and (reason := redirector.redirect_refusal(found)):
             return reason
-        if self.reported and not self.reported.matches(found):
+        if reported and not reported.matches(found):
             return "not a node of the cluster that reported this address"
         return self._last_refused if earlier else ""
 

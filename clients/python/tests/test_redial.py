@@ -14,7 +14,8 @@ from holdfast import _wire
 from holdfast._connection import Connection
 from holdfast._member import Member
 from holdfast._trip import Trip
-from simulated import SimulatedNode, SimulatedTest
+from simulated import Request, SimulatedNode, SimulatedTest
+from test_reconnect import NetworkTest, Server
 
 NEVER = 86_400  # a reconnect interval that finds no node
 
@@ -137,3 +138,91 @@ class Redial(SimulatedTest):
         refused = await self.stop(node, 24)
         await client.lock("jobs").acquire()
         self.assertLessEqual(len(refused), 2 * 11)
+
+
+class HangingDial(NetworkTest):
+    """A proxy accepts connections, and leaves their hellos unanswered."""
+
+    async def hold(self, address: str = "10.0.0.1") -> None:
+        self.enterContext(mock.patch.object(logging.getLogger("holdfast"), "disabled", True))
+        self.server = self.servers["10.0.0.1"] = Server("n1", "a", "ours")
+        self.client = self.start(address, reconnect=NEVER, patient=True)
+        self.lock = self.client.lock("jobs", lease=600)
+        await self.lock.acquire()
+        await asyncio.sleep(2)
+
+    async def cut(self, on_hello: Callable[[Request], object], times: int = 1000) -> None:
+        self.server.intercept("H", on_hello, times)
+        self.server.cut_all()
+        self.server.dials, self.began = 0, self.now
+        await asyncio.sleep(0.001)
+
+    def answer_after(self, seconds: float) -> Callable[[Request], object]:
+        return lambda request: asyncio.get_running_loop().call_later(seconds, self.server.answer, request)
+
+    async def open_links(self) -> int:
+        await asyncio.sleep(0.001)
+        return sum(not link._transport.is_closing() for link in self.server.links)
+
+    async def test_a_later_attempt_wins_and_the_others_are_closed(self) -> None:
+        for address in "10.0.0.1", "n1.test":
+            with self.subTest(address):
+                await self.hold(address)
+                await self.cut(lambda _: None, times=3)
+                await self.lock.release()
+                self.assert_about(self.now - self.began, 3)
+                self.assertEqual(await self.open_links(), 1)
+                await self.client.close()
+
+    async def test_it_wins_at_the_last_address_while_the_lookup_hangs(self) -> None:
+        await self.hold("n1.test")
+        self.lookup_time = 20
+        await self.cut(lambda _: None, times=1)
+        await self.lock.release()
+        self.servers["10.0.0.2"] = Server("n2", "b", "ours")
+        self.names["n1.test"] = "10.0.0.2"
+        await asyncio.sleep(21)
+        self.assertIn("n2", [each.node for each in self.client.status().connections])
+
+    async def test_a_slow_handshake_still_connects(self) -> None:
+        await self.hold()
+        await self.cut(self.answer_after(4.8))
+        await self.lock.release()
+        self.assert_about(self.now - self.began, 4.8)
+        self.assertEqual((self.server.dials, await self.open_links()), (5, 1))
+
+    async def test_a_later_refusal_does_not_end_an_older_attempt(self) -> None:
+        await self.hold()
+        actions = iter([self.answer_after(3.5)])
+        await self.cut(lambda request: next(actions, lambda request: request.link.cut())(request))
+        await self.lock.release()
+        self.assertEqual((self.server.dials, self.client._start().roster.failures), (4, 0))
+
+    async def test_attempts_that_succeed_together_leave_one_connection(self) -> None:
+        await self.hold()
+        hellos: list[Request] = []
+        await self.cut(hellos.append)
+        asyncio.get_running_loop().call_later(2.5, lambda: [self.server.answer(hello) for hello in hellos])
+        await self.lock.release()
+        self.assertEqual((len(hellos), await self.open_links()), (3, 1))
+
+    async def test_the_attempts_are_bounded_and_end_with_the_client(self) -> None:
+        await self.hold()
+        await self.cut(lambda _: None)
+        extension = asyncio.create_task(self.lock.extend())
+        counts = []
+        for _ in range(60):
+            await asyncio.sleep(0.5)
+            counts.append(await self.open_links())
+        self.assertIn(max(counts), (5, 6))
+        await self.client.close()
+        await asyncio.gather(extension, return_exceptions=True)
+        self.assertEqual(await self.open_links(), 0)
+
+    async def test_a_waiting_acquire_adds_no_attempts(self) -> None:
+        await self.hold()
+        await self.cut(lambda _: None)
+        self.client._start().roster.members[0].kick()
+        with self.assertRaises(TimeoutError):
+            await asyncio.wait_for(self.client.lock("other").acquire(), 4.5)
+        self.assertEqual(self.server.dials, 1)
