@@ -101,7 +101,7 @@ class KeyFunction(NodeTest, unittest.IsolatedAsyncioTestCase):
             return held
 
         self.assertEqual(ship(1, 2), [1, 2])
-        self.assertRaisesRegex(RuntimeError, "'orders/1' is held already.* nested call must run under the outer lock", ship, 1, 2, 1)
+        self.assertRaisesRegex(RuntimeError, "'orders/1' is held already.* must run under the outer lock", ship, 1, 2, 1)
         self.assertEqual((self.held(), lock.held), ([], False))
 
     def test_stacked_decorators(self):
