@@ -13,7 +13,7 @@ from typing import Any
 
 import holdfast
 from holdfast._election import Candidacy
-from nodes import NodeTest
+from nodes import PATIENCE, NodeTest
 
 
 async def shorten(lock: holdfast.AsyncLock, lease: float) -> None:
@@ -312,6 +312,9 @@ class Endings(AsyncTest):
             self.assertTrue(await self.client.lock(f"{self.key} {i}").acquire(wait=20))
 
     async def test_close(self) -> None:
+        async with asyncio.timeout(PATIENCE):  # until the tasks in which the other client dials have ended
+            while any(each.state != "connected" for each in self.client.status().connections):
+                await asyncio.sleep(0.001)
         before = asyncio.all_tasks()
         client = holdfast.AsyncClient(self.node.address)
         held = client.lock(self.key)
