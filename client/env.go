@@ -16,7 +16,8 @@ import (
 //	HOLDFAST_AUTH_TOKEN or HOLDFAST_AUTH_TOKEN_FILE    the auth token
 //	HOLDFAST_TLS, _CA, _CERT, _KEY and _SERVER_NAME    TLS; any of them turns it on
 //
-// The token file is read again for each connection, so that the token can be rotated.
+// The token file, the client certificate and its key are read again for each connection, so that
+// they can be replaced. While they are unusable, the last good ones stay in use.
 // WithAuthToken, WithAuthTokenFunc and WithTLS override their variables.
 //
 // If it uses the default address although HOLDFAST_ADDRS is set but empty, or a variable such as

@@ -64,9 +64,7 @@ func Reloading[T any](file string, decode func([]byte) (T, error)) (func() T, er
 	if err != nil {
 		return nil, err
 	}
-	if dir, err := os.Getwd(); err == nil && !filepath.IsAbs(file) { // the program may change its directory
-		file = dir + string(filepath.Separator) + file // filepath.Abs would misread ".." after a symbolic link
-	}
+	file = absolutePath(file)
 	var mu sync.Mutex
 	return func() T {
 		mu.Lock()
@@ -78,4 +76,12 @@ func Reloading[T any](file string, decode func([]byte) (T, error)) (func() T, er
 		}
 		return last
 	}, nil
+}
+
+// absolutePath returns a name of file that stays valid if the program changes its directory.
+func absolutePath(file string) string {
+	if dir, err := os.Getwd(); err == nil && !filepath.IsAbs(file) {
+		return dir + string(filepath.Separator) + file // filepath.Abs would misread ".." after a symbolic link
+	}
+	return file
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -19,7 +18,7 @@ type TLSFlags struct {
 }
 
 // Config returns the TLS configuration, or nil for plain TCP. An error names the flag or variable
-// that caused it.
+// that caused it. The client certificate and its key are read again for each handshake.
 func (f TLSFlags) Config(getenv Getenv) (*tls.Config, error) {
 	if value := getenv(TLSOn); value != "" {
 		on, err := parse.Bool(value)
@@ -52,9 +51,14 @@ func (f TLSFlags) Config(getenv Getenv) (*tls.Config, error) {
 	if config.RootCAs, err = loadCAs(f.CA); err != nil {
 		return nil, fmt.Errorf("%s: %w", caSource, err)
 	}
-	if config.Certificates, err = loadKeyPair(f.Cert, f.Key); err != nil {
+	if f.Cert == "" && f.Key == "" {
+		return config, nil
+	}
+	pair, err := loadKeyPair(f.Cert, f.Key)
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", pairSource, err)
 	}
+	config.GetClientCertificate = pair.forHandshake // there is no session cache, so each connection calls it
 	return config, nil
 }
 
@@ -73,26 +77,4 @@ func loadCAs(file string) (*x509.CertPool, error) {
 		return nil, cmp.Or(parse.CertificateFile.Mismatch(file, pem), fmt.Errorf("%s holds no PEM certificate", file))
 	}
 	return pool, nil
-}
-
-func loadKeyPair(certFile, keyFile string) ([]tls.Certificate, error) {
-	switch {
-	case certFile == "" && keyFile == "":
-		return nil, nil
-	case certFile == "" || keyFile == "":
-		return nil, errors.New("give both or neither")
-	}
-	cert, certErr := os.ReadFile(certFile)
-	key, keyErr := ReadSecretFile(keyFile)
-	if err := cmp.Or(certErr, keyErr); err != nil {
-		return nil, err
-	}
-	pair, err := tls.X509KeyPair([]byte(parse.Text(cert)), []byte(parse.Text(key)))
-	if err != nil && certFile != keyFile { // one file for both is of either kind
-		err = cmp.Or(parse.CertificateFile.Mismatch(certFile, cert), err)
-	}
-	if err != nil {
-		return nil, cmp.Or(parse.KeyFile.Mismatch(keyFile, key), err)
-	}
-	return []tls.Certificate{pair}, nil
 }
