@@ -69,7 +69,7 @@ func (e *endpoint) lookUpName(ctx context.Context) (ips []string) {
 	return ips
 }
 
-// connectToIP is connect for one address of e's name.
+// connectToIP is connectOnce for one address of e's name.
 func (e *endpoint) connectToIP(ctx context.Context, ip string) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
@@ -78,7 +78,7 @@ func (e *endpoint) connectToIP(ctx context.Context, ip string) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return e.openInterruptibly(ctx, nc, lookup, nil)
+	return e.open(ctx, nc, lookup, nil)
 }
 
 // retire closes old in favour of n. It refuses to trade the active node for what may be its standby:

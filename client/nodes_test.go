@@ -355,7 +355,7 @@ func TestDirectConnectionIsUsedAfterARelaysWelcome(t *testing.T) {
 		freeze := h.dialThroughRelays("")
 		h.nodes[0].SetRole(wire.RoleActive, "", "")
 		h.client.mu.Lock()
-		h.client.endpoints[1].nc.Close()
+		h.client.endpoints[1].conn.nc.Close()
 		h.client.mu.Unlock()
 		time.Sleep(2 * time.Second) // it reconnects
 		freeze("n2:7620")

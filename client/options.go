@@ -136,7 +136,8 @@ func WithReconnect(every time.Duration) Option { return func(c *config) { c.reco
 
 // WithReleaseRetry sets for how long, and how often, a release is retried
 // while its outcome is unknown. While a release or extension waits for a connection,
-// the client dials at that interval. Default: 5 s, every 200 ms.
+// the client dials at that interval, and once a second beside an attempt that hangs.
+// Default: 5 s, every 200 ms.
 func WithReleaseRetry(total, every time.Duration) Option {
 	return func(c *config) { c.releaseRetryFor, c.retryEvery = total, every }
 }

@@ -28,6 +28,10 @@ func (e *noActiveError) Unwrap() error { return e.refusal }
 // awaitConn returns a usable connection, and waits for one if necessary. Its error is ErrClosed or
 // a *noActiveError.
 func (c *Client) awaitConn(t *retry) (*conn, error) {
+	if t.urgent {
+		c.urgentWaiters.Add(1)
+		defer c.urgentWaiters.Add(-1)
+	}
 	for {
 		if n := c.pickConn(); n != nil {
 			return n, nil

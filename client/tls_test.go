@@ -28,7 +28,7 @@ func TestEachTLSVariableAloneTurnsVerificationOn(t *testing.T) {
 			if err != nil || cfg.tls == nil {
 				t.Fatalf("%s %q: no TLS, error %v", off, env, err)
 			}
-			got := []bool{cfg.tls.InsecureSkipVerify, cfg.tls.RootCAs != nil, len(cfg.tls.Certificates) == 1, cfg.tls.ServerName == "locks"}
+			got := []bool{cfg.tls.InsecureSkipVerify, cfg.tls.RootCAs != nil, cfg.tls.GetClientCertificate != nil, cfg.tls.ServerName == "locks"}
 			if want := []bool{false, i == 1, i == 2, i == 3}; !slices.Equal(got, want) {
 				t.Errorf("%s %q: unverified, CA, certificate and name are %v, want %v", off, env, got, want)
 			}
@@ -123,4 +123,31 @@ func TestTLSVerifiesTheNameAtEveryAddress(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The server offers session tickets. A resumed session would keep the old certificate.
+func TestRenewedCertificateIsUsed(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		ca := certstest.New(h, "ca")
+		files := ca.Issue(h, validNow, "client")
+		node := ca.Issue(h, certstest.Valid, "n1")
+		cfg, err := configFromEnv(h.T, []string{"TLS_CA=" + ca.File, "TLS_CERT=" + files.Cert, "TLS_KEY=" + files.Key})
+		if err != nil {
+			h.Fatal(err)
+		}
+		pair, err := tls.LoadX509KeyPair(node.Cert, node.Key)
+		if err != nil {
+			h.Fatal(err)
+		}
+		link := &faultyLink{net: h.net, tls: &tls.Config{
+			Certificates: []tls.Certificate{pair}, ClientCAs: cfg.tls.RootCAs, ClientAuth: tls.RequireAndVerifyClientCert,
+		}}
+		h.dial(WithDialer(link.dial), WithTLS(cfg.tls), WithPing(time.Hour, time.Second))
+		h.release(h.acquire("before"))
+
+		ca.Issue(h, certstest.Valid, "client")
+		time.Sleep(validNow.Until + time.Minute)
+		h.nodes[0].CutAll()
+		h.release(h.acquire("after"))
+	})
 }

@@ -1,0 +1,71 @@
+package client
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// A connection attempt may hang for as long as a release is retried, although a new one would succeed.
+// It must not be cut short, because a slow link needs that time. So while an urgent request waits for a
+// connection, further attempts start beside it. Other requests start none: the node may be overloaded.
+
+const (
+	// overlapInterval is the time between the starts of overlapping attempts.
+	overlapInterval = time.Second
+	// maxPendingAttempts limits an endpoint's attempts, even if they outlast connectTimeout.
+	maxPendingAttempts = int(connectTimeout/overlapInterval) + 1
+)
+
+// dialAttempt is one connection attempt. Its goroutine sets one of the fields before it reports.
+type dialAttempt struct {
+	conn *conn
+	err  error
+}
+
+// connect returns the connection of the first attempt that succeeds, and ends the others. It returns
+// nil when all have failed, or when ctx ends. It calls failed for each attempt that fails while no
+// older one is pending, because callers give up after failures.
+func (e *endpoint) connect(ctx context.Context, failed func(error)) *conn {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ended := make(chan *dialAttempt)
+	pending := []*dialAttempt{e.startAttempt(ctx, ended)} // oldest first
+	ticker := time.NewTicker(overlapInterval)
+	defer ticker.Stop()
+	for len(pending) > 0 {
+		select {
+		case <-ticker.C:
+			if !e.isSpare && e.c.urgentWaiters.Load() > 0 && len(pending) < maxPendingAttempts {
+				pending = append(pending, e.startAttempt(ctx, ended))
+			}
+		case a := <-ended:
+			if a.err == nil {
+				return a.conn
+			}
+			if a == pending[0] {
+				failed(a.err)
+			}
+			pending = slices.DeleteFunc(pending, func(other *dialAttempt) bool { return other == a })
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return nil
+}
+
+// startAttempt starts an attempt that sends itself to ended. If ctx ends first, it closes its socket.
+func (e *endpoint) startAttempt(ctx context.Context, ended chan<- *dialAttempt) *dialAttempt {
+	a := new(dialAttempt)
+	e.c.wg.Go(func() {
+		a.conn, a.err = e.connectOnce(ctx)
+		select {
+		case ended <- a:
+		case <-ctx.Done():
+			if a.err == nil {
+				a.conn.nc.Close()
+			}
+		}
+	})
+	return a
+}
