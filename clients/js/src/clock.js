@@ -27,7 +27,14 @@ export function after(ms, ring) {
   return countDown((time) => due - time, ring);
 }
 
-const noCaller = new AsyncResource("holdfast");
+/** The current asynchronous context. It stays usable after emitDestroy, without which Jest reports an open handle. */
+function captureContext() {
+  const context = new AsyncResource("holdfast", { requireManualDestroy: true });
+  context.emitDestroy();
+  return context;
+}
+
+const noCaller = captureContext();
 
 /**
  * Like `after`, for a timer that outlasts its call: it does not keep the caller's AsyncLocalStorage values alive.
@@ -142,7 +149,7 @@ export class Pauses {
  */
 export class Alarm {
   #ring;
-  #scope = new AsyncResource("holdfast");
+  #scope = captureContext();
   #at = Infinity;
   #cancel = () => {};
 

@@ -1,5 +1,6 @@
 // The client under Jest: in both environments, and with both kinds of fake timers.
 
+import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { Node } from "../nodes.js";
@@ -30,4 +31,28 @@ test("Jest's fake timers, in the environments node and jsdom", needs("TEST_JS_TO
   });
   const flags = ["--runInBand", "--transform={}", "--cacheDirectory=cache", "--testTimeout=30000"];
   await project.run([process.execPath, tool("jest/bin/jest.js"), ...flags], { ADDRESS: node.address });
+});
+
+const CLOSING = `
+  require("holdfast");
+  test("closes its clients", async () => {
+    jest.resetModules();
+    const { Client } = require("holdfast");
+    await new Client(process.env.ADDRESS).close();
+    const client = new Client(process.env.ADDRESS);
+    await client.withLock("released", { autoExtend: true, bound: true }, () => {});
+    await client.acquire("held", { autoExtend: true });
+    const waiting = client.acquire("held").catch(() => {});
+    await client.holders("held");
+    await client.close();
+    await waiting;
+  });`;
+
+test("Jest finds no open handle after close", needs("TEST_JS_TOOLS"), async (t) => {
+  const node = await new Node().start();
+  t.after(() => node.stop("SIGKILL"));
+  const project = new Project(t, { "closing.test.js": CLOSING });
+  const flags = ["--detectOpenHandles", "--json", "--transform={}", "--cacheDirectory=cache", "--testTimeout=30000"];
+  const report = await project.run([process.execPath, tool("jest/bin/jest.js"), ...flags], { ADDRESS: node.address });
+  assert.deepEqual(JSON.parse(report).openHandles, []);
 });

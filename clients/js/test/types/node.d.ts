@@ -79,6 +79,11 @@ declare module "node:url" {
 
 declare module "node:crypto" {
   export function randomBytes(size: number): Buffer;
+  export function createPrivateKey(pem: string): object;
+  export class X509Certificate {
+    constructor(pem: string);
+    checkPrivateKey(key: object): boolean;
+  }
 }
 
 declare module "node:fs" {
@@ -144,7 +149,8 @@ declare module "node:timers/promises" {
 
 declare module "node:async_hooks" {
   export class AsyncResource {
-    constructor(type: string);
+    constructor(type: string, options: { requireManualDestroy: boolean });
+    emitDestroy(): void;
     runInAsyncScope<T>(callback: () => T): T;
   }
 }
