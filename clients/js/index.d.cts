@@ -25,6 +25,7 @@ export class Client {
   /**
    * Creates a client from the variables that the CLI reads: HOLDFAST_ADDRS, HOLDFAST_AUTH_TOKEN, HOLDFAST_AUTH_TOKEN_FILE
    * and HOLDFAST_TLS*. Options override them. Throws if a variable is invalid. The constructor ignores the environment.
+   * The files of the auth token, the client certificate and its key are read again for each connection.
    */
   static fromEnv(options?: ClientOptions & { addresses?: string | readonly string[] | undefined }): Client;
 

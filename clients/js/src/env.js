@@ -1,15 +1,17 @@
 // The client's settings from environment variables, read as the CLI reads them.
 
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import net from "node:net";
 import { resolve as resolvePath } from "node:path";
 import tls from "node:tls";
 import { DEFAULT_PORT, invalid, MAX_ADDRESSES, MAX_AUTH_BYTES, parseAddress, refuseLogin, RELOAD_TOKEN } from "./options.js";
+import { RELOAD_KEY_PAIR } from "./tls.js";
 
 /** @typedef {Record<string, string | undefined>} Env */
 
 const LOOPBACK = "127.0.0.1";
-const MAX_TOKEN_FILE_BYTES = 2 ** 20; // a larger file is not read again
+const MAX_RELOADED_BYTES = 2 ** 20; // a larger file is not read again
 // Variables that users may set to select a server, but that no client reads.
 const GUESSES = "ADDRESS ADDRESSES ENDPOINT ENDPOINTS HOST HOSTS NODES PORT SERVER SERVERS URI URL URLS NATIVE_ADDR NATIVE_ADDRS HTTP_ADDR";
 const DEFAULT_LISTENER = /^(|0\.0\.0\.0|\[::\]|127\.0\.0\.1|localhost):762[01]$/; // as in the server's container
@@ -101,14 +103,19 @@ function readAuthOptions(env) {
   const path = resolvePath(file); // the program may change its directory
   const reload = () => {
     try {
-      const stats = statSync(path);
-      if (stats.isFile() && stats.size <= MAX_TOKEN_FILE_BYTES) last = readTokenFile(path); // a pipe would block
+      if (isReloadable(path)) last = readTokenFile(path);
     } catch {
       // The file may be missing or invalid while it is replaced.
     }
     return last;
   };
   return { authToken: last, [RELOAD_TOKEN]: reload };
+}
+
+/** @param {string} path */
+function isReloadable(path) {
+  const stats = statSync(path);
+  return stats.isFile() && stats.size <= MAX_RELOADED_BYTES; // a pipe would block
 }
 
 /** @param {string} file */
@@ -166,19 +173,64 @@ function readCa(file) {
 
 /**
  * @param {Env} env
- * @returns {{ cert?: string, key?: string }}
+ * @returns {{ cert?: string, key?: string, [RELOAD_KEY_PAIR]?: () => object }}
  */
 function readKeyPair({ HOLDFAST_TLS_CERT: certFile, HOLDFAST_TLS_KEY: keyFile }) {
   const both = "HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY";
   if (!certFile && !keyFile) return {};
   if (!certFile || !keyFile) throw invalid(both, "set both or neither");
-  const pair = { cert: readText("HOLDFAST_TLS_CERT", certFile), key: readText("HOLDFAST_TLS_KEY", keyFile) };
+  const pair = readPairFiles(certFile, keyFile);
   try {
     tls.createSecureContext(pair);
   } catch (error) {
     throw invalid(both, `not a certificate and its key: ${/** @type {Error} */ (error).message}`);
   }
-  return pair;
+  return { ...pair, [RELOAD_KEY_PAIR]: followRenewals(pair, resolvePath(certFile), resolvePath(keyFile)) };
+}
+
+/** @typedef {{ cert: string, key: string }} KeyPair */
+
+/**
+ * @param {string} certFile
+ * @param {string} keyFile
+ * @returns {KeyPair}
+ */
+function readPairFiles(certFile, keyFile) {
+  return { cert: readText("HOLDFAST_TLS_CERT", certFile), key: readText("HOLDFAST_TLS_KEY", keyFile) };
+}
+
+/**
+ * @param {KeyPair} first
+ * @param {string} certPath absolute, because the program may change its directory
+ * @param {string} keyPath
+ * @returns {() => object} reads the files again, and returns the TLS options of the last usable pair
+ */
+function followRenewals(first, certPath, keyPath) {
+  let last = first;
+  return () => {
+    try {
+      const pair = isReloadable(certPath) && isReloadable(keyPath) ? readPairFiles(certPath, keyPath) : last;
+      if ((pair.cert !== last.cert || pair.key !== last.key) && isUsable(pair)) last = pair;
+    } catch {
+      // The files may be missing or invalid while they are replaced.
+    }
+    return last === first ? first : { ...last, session: undefined }; // a resumed session would keep the old certificate
+  };
+}
+
+/**
+ * Returns false or throws if the files are truncated or mismatched. Depending on the runtime, createSecureContext accepts both.
+ *
+ * @param {KeyPair} pair
+ */
+function isUsable({ cert, key }) {
+  const lastLine = cert.slice(cert.lastIndexOf("\n") + 1);
+  const isPartialBoundary = lastLine.startsWith("-") && !/^-----.+-----/.test(lastLine);
+  if (isPartialBoundary || cert.lastIndexOf("-----BEGIN") > cert.lastIndexOf("-----END")) return false;
+  tls.createSecureContext({ cert, key });
+  // One file may hold both, and Deno reads only its first block.
+  const leaf = new X509Certificate(cert.slice(cert.indexOf("-----BEGIN CERTIFICATE-----")));
+  return leaf.checkPrivateKey(createPrivateKey(/-----BEGIN [A-Z ]*PRIVATE KEY-----[^]+?PRIVATE KEY-----/.exec(key)?.[0] ?? key));
 }
 
 /**

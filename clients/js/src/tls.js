@@ -1,18 +1,21 @@
 import net from "node:net";
 import tls from "node:tls";
 
+/** The key of an internal TLS option: a function that returns the options which replace others once the certificate is renewed. */
+export const RELOAD_KEY_PAIR = Symbol("reload the client certificate");
+
 /**
  * Like tls.connect, but checks the certificate's name if the runtime has not: Bun 1.3.11 does so only with a `servername`,
  * which an IP address cannot be. The check runs once, and under the same options as in Node.
  *
  * @param {string} host as configured
- * @param {Record<string, any>} given the user's options
+ * @param {Record<string | symbol, any>} given the user's options
  * @param {{ host: string }} target where to connect
  * @returns {{ socket: import("node:net").Socket, verify: () => unknown }} after the handshake, `verify` returns the error, if any
  */
 export function connectTls(host, given, target) {
   /** @type {Record<string, any>} */
-  const options = { ...(net.isIP(host) ? {} : { servername: host }), ...given, ...target };
+  const options = { ...(net.isIP(host) ? {} : { servername: host }), ...given, ...given[RELOAD_KEY_PAIR]?.(), ...target };
   const { rejectUnauthorized, servername, session } = options;
   // Asked only after an error, because Deno may forbid reading the environment.
   const isEnforced = () =>
