@@ -207,9 +207,15 @@ export function parseAddress(name, defaultPort = 0) {
   return { host, port, name: `${match[1] ? `[${host}]` : host}:${port}` };
 }
 
+/** Without the permission, Deno would throw, or in a terminal stop at a prompt. */
+function readHostName() {
+  const permission = /** @type {any} */ (globalThis).Deno?.permissions?.querySync?.({ name: "sys", kind: "hostname" });
+  return !permission || permission.state === "granted" ? hostname() : "unknown";
+}
+
 /** host/program:pid, as the other clients say it. */
 function defaultOwner() {
-  const name = `${hostname()}/${basename(process.argv[1] ?? "node")}`.replace(/[\u0000-\u001F\u007F]/g, "_");
+  const name = `${readHostName()}/${basename(process.argv[1] ?? "node")}`.replace(/[\u0000-\u001F\u007F]/g, "_");
   const pid = `:${process.pid}`;
   let cut = name;
   while (Buffer.byteLength(cut) > MAX_OWNER_BYTES - pid.length) cut = cut.slice(0, -1);
