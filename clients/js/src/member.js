@@ -1,6 +1,7 @@
 import { after, now, stalledMs } from "./clock.js";
 import { dial } from "./dial.js";
 import { matches, redirectRefusal } from "./identity.js";
+import { dialOverlapping } from "./overlap.js";
 import { redial } from "./redial.js";
 import { Relocator } from "./relocate.js";
 import { seekSuccessor } from "./succession.js";
@@ -39,6 +40,7 @@ export class Member {
   #roster;
   #settings;
   #relocator;
+  #spare;
   #wanted = false; // somebody asked for a dial after the last one had begun
   #wake = () => {};
   #intervalMs = MIN_REDIAL_MS; // which that request allows between the two
@@ -53,13 +55,14 @@ export class Member {
    * @param {import("./roster.js").Roster} roster
    * @param {import("./options.js").Address} address
    * @param {import("./options.js").Settings} settings
-   * @param {{ followed?: boolean, scout?: boolean }} how followed: named by a node, not configured, and not dialled again once
-   * it ends; scout: see scouts.js
+   * @param {{ followed?: boolean, scout?: boolean, spare?: boolean }} how followed: named by a node, not configured, and not
+   * dialled again once it ends; scout: see scouts.js; spare: another member dials the same address, so its attempts never overlap
    */
-  constructor(roster, address, settings, { followed = false, scout = false } = {}) {
+  constructor(roster, address, settings, { followed = false, scout = false, spare = false } = {}) {
     this.address = address;
     this.followed = followed;
     this.scout = scout;
+    this.#spare = spare;
     this.#roster = roster;
     this.#settings = settings;
     this.#relocator = new Relocator(address, settings, { isIdle: roster.isIdle, refusal: (found) => this.#refusal(found) });
@@ -78,9 +81,8 @@ export class Member {
   /** One attempt and, where it succeeds, the life of the connection. */
   async #session() {
     this.#wanted = false;
-    this.dialledAt = now();
     try {
-      await this.#serve(await this.#dial());
+      await this.#serve(await this.#connect());
       return true;
     } catch (error) {
       this.#relocator.discardLookup();
@@ -140,21 +142,35 @@ export class Member {
     await replacement;
   }
 
-  /** Repeats a dial that a stall of this process may have ended. */
-  async #dial() {
+  #connect() {
+    return dialOverlapping((attempt) => this.#dial(attempt), {
+      onStart: (abort) => (this.#abort = abort),
+      isUrgent: () => !this.#spare && this.#roster.urgentWaiters > 0,
+      onFailure: (error) => this.#roster.attemptFailed(this, error),
+    });
+  }
+
+  /**
+   * Repeats a dial that a stall of this process may have ended.
+   *
+   * @param {import("./overlap.js").Attempt} attempt
+   */
+  async #dial(attempt) {
+    this.dialledAt = now();
     for (let dials = 1; ; dials++) {
       const before = stalledMs();
       try {
-        return await this.#dialOnce();
+        return await this.#dialOnce(attempt);
       } catch (error) {
-        if (stalledMs() - before < DIAL_STALL_MS || dials === MAX_STALLED_DIALS || this.#roster.closed) throw error;
+        if (stalledMs() - before < DIAL_STALL_MS || dials === MAX_STALLED_DIALS || attempt.isAbandoned) throw error;
       }
     }
   }
 
-  #dialOnce() {
+  /** @param {import("./overlap.js").Attempt} attempt */
+  #dialOnce(attempt) {
     /** @type {import("./dial.js").Hooks} */
-    const hooks = { onSocket: (abort) => (this.#abort = abort), isIdle: this.#roster.isIdle, refusal: (found) => this.#refusal(found) };
+    const hooks = { onSocket: (abort) => (attempt.abort = abort), isIdle: this.#roster.isIdle, refusal: (found) => this.#refusal(found) };
     const last = this.address.ip ? undefined : this.#roster.remembered.get(this.address);
     return last ? redial(this.address, last, this.#settings, hooks) : dial(this.address, this.#settings, hooks);
   }

@@ -30,6 +30,8 @@ export class Roster {
   active = "";
   /** Attempts to connect that failed. */
   failures = 0;
+  /** Urgent requests that wait for a connection: see overlap.js. */
+  urgentWaiters = 0;
   remembered = new Remembered();
   search = new Search(this);
 
@@ -83,10 +85,9 @@ export class Roster {
 
   start() {
     const { addresses } = this.#settings;
+    for (const address of addresses) this.add(new Member(this, address, this.#settings));
     // A single address gets two connections, so that a brief drop of one interrupts nothing.
-    for (const address of addresses.length === 1 ? [...addresses, ...addresses] : addresses) {
-      this.add(new Member(this, address, this.#settings));
-    }
+    if (addresses.length === 1) this.add(new Member(this, addresses[0], this.#settings, { spare: true }));
     this.configured = this.#members.length;
     this.scouts.dialNames();
   }
@@ -305,12 +306,20 @@ export class Roster {
    * @param {Error} error
    */
   unreachable(member, error) {
-    member.error = error;
-    if (!member.scout) this.failures++;
     if (member.followed) {
       this.#remove(member);
       if (!member.scout) this.#shunned.set(member.address.name, now() + MIN_REDIAL_MS);
     }
+    this.attemptFailed(member, error);
+  }
+
+  /**
+   * @param {Member} member which may have further attempts pending
+   * @param {Error} error
+   */
+  attemptFailed(member, error) {
+    member.error = error;
+    if (!member.scout) this.failures++;
     if (member.redirector) this.#redirectFailed(member.address.name, messageOf(error));
     this.tellChange();
   }

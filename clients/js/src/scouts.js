@@ -143,7 +143,7 @@ export class Scouts {
         : active === "" && member.connection && (mayForward || waited >= this.#settings.reconnectMs);
       if (!due) continue;
       member.dialledAt = now();
-      this.#start(member.address, false);
+      this.#start(member.address, false, { spare: true });
     }
   }
 
@@ -193,10 +193,11 @@ export class Scouts {
   /**
    * @param {Address} address
    * @param {boolean} initial
+   * @param {{ spare?: boolean }} how see Member
    */
-  #start(address, initial) {
+  #start(address, initial, { spare = false } = {}) {
     if (this.#roster.closed || this.#roster.members.filter(({ scout }) => scout).length >= MAX_SCOUTS) return;
-    const scout = new Member(this.#roster, address, this.#settings, { followed: true, scout: true });
+    const scout = new Member(this.#roster, address, this.#settings, { followed: true, scout: true, spare });
     this.#roster.add(scout);
     if (initial) this.#initialScouts.push(scout);
   }

@@ -217,7 +217,12 @@ export class Trip {
       this.#judge(roster.answering);
       if (this.#urgent) roster.redial(RETRY_MS); // a failed dial changes the roster, so this asks again
       const left = (roster.answering ? Math.max(this.#since + this.#searchMs - runningTime(), 0) : roster.failoverMs()) || Infinity;
-      await roster.search.during(() => this.#sleep(left, { orChange: true }));
+      if (this.#urgent) roster.urgentWaiters++;
+      try {
+        await roster.search.during(() => this.#sleep(left, { orChange: true }));
+      } finally {
+        if (this.#urgent) roster.urgentWaiters--;
+      }
     }
   }
 
