@@ -127,8 +127,10 @@ func followLeaderElection(t *testing.T, r *reader) {
 	inGo := r.start(cd + r.block("go run"))
 	expectLeader(inGo, "10.0.0.7")
 	inShell := r.startWaiter(r.block("holdfast run", "10.0.0.7", "shell"), 1)
-	inPython := r.startWaiter(python+shellQuote(r.block("from_env().lead", "10.0.0.7", "python", "lease=10", "lease=600")), 2)
-	inNode := r.startWaiter(node+shellQuote(r.block("fromEnv().lead", "10.0.0.7", "node", "10_000", "600_000")), 3)
+	leadInPython := python + shellQuote(r.block("from_env().lead", "10.0.0.7", "python", "lease=10", "lease=600"))
+	leadInNode := node + shellQuote(r.block("fromEnv().lead", "10.0.0.7", "node", "10_000", "600_000"))
+	inPython := r.startWaiter(leadInPython, 2)
+	inNode := r.startWaiter(leadInNode, 3)
 	inJava := r.startWaiter(java("Scheduler"), 4)
 
 	r.killActiveNode()
@@ -151,6 +153,11 @@ func followLeaderElection(t *testing.T, r *reader) {
 		expectLeader(candidate, hosts[i])
 		candidate.Signal(syscall.SIGTERM)
 		candidate.Wait()
+	}
+	for _, command := range []string{leadInPython, leadInNode} {
+		leader := r.start(command).expect("^leading")
+		leader.Signal(syscall.SIGINT)
+		leader.expectExit(0)
 	}
 	r.start("holdfast acquire --try scheduler").expectExit(0)
 }
