@@ -4,11 +4,14 @@ import java.nio.file.Files;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.function.Consumer;
+import java.util.regex.Pattern;
 import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
 
 /** PEM files that are read again for each connection, so that the client survives their renewal. */
 final class PemFiles implements TlsSource {
+    private static final Pattern TRUNCATED = Pattern.compile("\\n(-{1,5}|-----B[A-Z ]*-{0,4})\\z");
+
     private final @Nullable TextFile ca;
     private final @Nullable TextFile certificate;
     private final @Nullable TextFile key;
@@ -32,6 +35,7 @@ final class PemFiles implements TlsSource {
         try {
             Map<TextFile, String> current = read();
             if (!current.equals(texts)) {
+                checkComplete(current);
                 context = new Pem(current).context(ca, certificate, key);
                 texts = current;
             }
@@ -43,6 +47,20 @@ final class PemFiles implements TlsSource {
             warned = true;
         }
         return context;
+    }
+
+    /**
+     * {@link Pem} ignores a block that ends within its first line, so the chain would lack an intermediate. If the file in use also
+     * ends like that, it is only a row of dashes.
+     */
+    private void checkComplete(Map<TextFile, String> current) {
+        if (certificate != null && isTruncated(current.get(certificate)) && !isTruncated(texts.get(certificate))) {
+            throw certificate.invalid("the file is incomplete");
+        }
+    }
+
+    private static boolean isTruncated(@Nullable String text) {
+        return text != null && TRUNCATED.matcher(text).find();
     }
 
     private Map<TextFile, String> read() {

@@ -160,6 +160,21 @@ class TlsTest {
         }
     }
 
+    @ParameterizedTest
+    @ValueSource(ints = {3, 20, 100})
+    void keepsThePreviousFilesWhileAChainIsTruncated(int issuerBytes) throws Exception {
+        Path chain = copy("ec.pem", "chain.pem");
+        PemFiles source = new PemFiles(null, new TextFile("certificate", chain), new TextFile("key", file("ec.key")));
+        List<String> warnings = new ArrayList<>();
+        SSLContext before = source.context(warnings::add);
+        String leaf = Files.readString(chain);
+        String issuer = Files.readString(file("ca.pem"));
+        Files.writeString(chain, leaf + issuer.substring(0, issuerBytes));
+        assertSame(before, source.context(warnings::add));
+        Files.writeString(chain, leaf + issuer + "---\nrenewed daily\n");
+        assertNotSame(before, source.context(warnings::add));
+    }
+
     @Test
     void readsAPipeOnlyOnce() throws Exception {
         Cluster.run(new ProcessBuilder("mkfifo", file("pipe").toString()));
