@@ -9,6 +9,7 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
+import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.ssl.NoSuchSslBundleException;
@@ -63,14 +64,21 @@ final class ClientSettings {
         }
     }
 
-    /** Returns a supplier of the context of the bundle's latest version. */
-    private static Supplier<SSLContext> follow(SslBundles bundles, String name) {
+    /** Returns a supplier of the context of the bundle's latest usable version. */
+    static Supplier<SSLContext> follow(SslBundles bundles, String name) {
         SslBundle bundle = bundles.getBundle(name);
         if (bundle.getOptions().isSpecified()) {
             throw new IllegalArgumentException("the client cannot apply a bundle's options (ciphers and enabled-protocols)");
         }
         AtomicReference<SSLContext> context = new AtomicReference<>(bundle.createSslContext());
-        bundles.addBundleUpdateHandler(name, renewed -> context.set(renewed.createSslContext()));
+        bundles.addBundleUpdateHandler(name, renewed -> {
+            if (BundleKeys.match(renewed)) {
+                context.set(renewed.createSslContext());
+            } else { // a renewal replaces one file after another
+                LogFactory.getLog(ClientSettings.class).warn("the previous version of the SSL bundle " + name
+                        + " stays in use: its key does not belong to its certificate");
+            }
+        });
         return context::get;
     }
 }

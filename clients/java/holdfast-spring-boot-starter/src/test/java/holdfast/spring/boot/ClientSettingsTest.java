@@ -3,10 +3,13 @@ package holdfast.spring.boot;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
+import static org.junit.jupiter.api.Assertions.assertNotSame;
+import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.Holdfast;
 import holdfast.HoldfastBuilder;
+import holdfast.testing.Cluster;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
@@ -17,6 +20,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Supplier;
+import javax.net.ssl.SSLContext;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -30,6 +34,8 @@ import org.springframework.boot.ssl.DefaultSslBundleRegistry;
 import org.springframework.boot.ssl.SslBundle;
 import org.springframework.boot.ssl.SslBundles;
 import org.springframework.boot.ssl.SslStoreBundle;
+import org.springframework.boot.ssl.pem.PemSslStoreBundle;
+import org.springframework.boot.ssl.pem.PemSslStoreDetails;
 import org.springframework.core.env.MapPropertySource;
 import org.springframework.core.env.StandardEnvironment;
 
@@ -55,6 +61,26 @@ class ClientSettingsTest {
         HoldfastBuilder builder = builder("ssl.enabled=true ssl.bundle=locks ssl.server-name=locks.test");
         assertEquals("locks.test", field(builder, "tlsServerName"));
         assertNotNull(field(builder, "tlsContext"));
+    }
+
+    @Test
+    void mismatchedRenewalOfABundleIsIgnored() throws Exception {
+        issue("old", "ec -pkeyopt ec_paramgen_curve:P-256");
+        issue("ec", "ec -pkeyopt ec_paramgen_curve:P-256");
+        issue("rsa", "rsa:2048");
+        issue("ed25519", "ed25519");
+        var bundles = new DefaultSslBundleRegistry("locks", bundle("old", "old"));
+        Supplier<SSLContext> context = ClientSettings.follow(bundles, "locks");
+        for (String name : List.of("ec", "rsa", "ed25519")) {
+            SSLContext before = context.get();
+            bundles.updateBundle("locks", bundle(name, "old"));
+            assertSame(before, context.get(), name);
+            bundles.updateBundle("locks", bundle(name, name));
+            assertNotSame(before, context.get(), name);
+        }
+        SSLContext before = context.get();
+        bundles.updateBundle("locks", SslBundle.of(SslStoreBundle.NONE));
+        assertNotSame(before, context.get(), "a bundle without a key");
     }
 
     @ParameterizedTest
@@ -93,6 +119,17 @@ class ClientSettingsTest {
         "key-prefix=${APP}/ APP=shop, shop/", "key-prefix=shop/ own-property=1, shop/"})
     void readsTheKeyPrefix(String settings, String prefix) {
         assertEquals(prefix, PropertyBinder.keyPrefix(environment(settings)));
+    }
+
+    private void issue(String name, String keyType) {
+        String command = "openssl req -x509 -nodes -newkey " + keyType + " -subj /CN=" + name + " -keyout " + name + ".key -out " + name + ".pem";
+        Cluster.run(new ProcessBuilder(command.split(" ")).directory(files.toFile()));
+    }
+
+    private SslBundle bundle(String certificate, String key) throws IOException {
+        PemSslStoreDetails pair = PemSslStoreDetails.forCertificate(Files.readString(files.resolve(certificate + ".pem")))
+                .withPrivateKey(Files.readString(files.resolve(key + ".key")));
+        return SslBundle.of(new PemSslStoreBundle(pair, null));
     }
 
     /** Returns what a client with these settings sends when it connects. */
