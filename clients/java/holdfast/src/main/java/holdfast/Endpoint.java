@@ -1,19 +1,26 @@
 package holdfast;
 
 import static holdfast.Time.FOREVER;
+import static holdfast.Time.SECOND;
 
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.ThreadLocalRandom;
 import org.jspecify.annotations.Nullable;
 
 /** Keeps one connection to a configured address, and dials again when it ends. */
 final class Endpoint {
+    private static final long OVERLAP = SECOND; // between the starts of overlapping dials
+    private static final int MAX_OVERLAPPING = 5;
+
     final Address address;
-    @Nullable Connection connection;
+    @Nullable Connection connection; // the open one, or else the oldest dial
     @Nullable Exception failure; // of the last dial or connection; null while one is open
     long failedAt = -FOREVER; // when the last dial that failed began
     String node = ""; // the node to which it last led
 
     private final Core core;
+    private final List<Connection> overlapping = new ArrayList<>(); // the later dials, oldest first
     private Loop.@Nullable Timer redial;
     private long dialled = -FOREVER;
     private int turn;
@@ -31,13 +38,42 @@ final class Endpoint {
         }
     }
 
-    void onOpen(Welcome welcome) {
-        failure = null;
-        node = welcome.node();
+    boolean owns(Connection candidate) {
+        return candidate == connection || overlapping.contains(candidate);
     }
 
-    void onClose(boolean wasOpen, Exception cause) {
-        connection = null;
+    /** Whether its dials have been pending for so long that {@link #overlap} may add one. */
+    boolean isHanging() {
+        return connection != null && !connection.isOpen() && core.loop.running() - dialled >= OVERLAP && overlapping.size() < MAX_OVERLAPPING;
+    }
+
+    /** Dials beside the pending dials. They go on, because a slow link needs their time. */
+    void overlap() {
+        dialled = core.loop.running();
+        Connection fresh = core.pool.add(address, Expectation.ANY);
+        overlapping.add(fresh);
+        core.pool.dialer.dial(fresh, turn);
+    }
+
+    /** Keeps the first connection that opens, and ends the other dials. */
+    void onOpen(Connection winner) {
+        List<Connection> losers = new ArrayList<>(overlapping);
+        if (connection != null) {
+            losers.add(connection);
+        }
+        losers.remove(winner);
+        overlapping.clear();
+        connection = winner;
+        failure = null;
+        node = winner.welcome.node();
+        losers.forEach(loser -> loser.close(null));
+    }
+
+    void onClose(Connection closed, boolean wasOpen, Exception cause) {
+        if (overlapping.remove(closed)) { // calls give up after a failure, and an older dial may still succeed
+            return;
+        }
+        connection = overlapping.isEmpty() ? null : overlapping.remove(0);
         long reconnect = core.config.reconnect();
         if (wasOpen) {
             redial = core.loop.after(ThreadLocalRandom.current().nextLong(reconnect / 2 + 1), this::dial);
@@ -45,9 +81,11 @@ final class Endpoint {
             if (failure == null || failedAt < 0) {
                 core.events.warn("cannot connect to " + address + ": " + Pool.describe(cause));
             }
-            failedAt = dialled;
+            failedAt = closed.dialled;
             turn++;
-            redial = core.loop.after(Time.jitter(reconnect), this::dial);
+            if (connection == null) {
+                redial = core.loop.after(Time.jitter(reconnect), this::dial);
+            }
         }
         failure = cause;
     }
@@ -55,6 +93,7 @@ final class Endpoint {
     /** The client itself has ended the connection. */
     void reset(Exception cause) {
         connection = null;
+        overlapping.clear();
         failure = cause;
         Loop.cancel(redial);
         redial = core.loop.after(Math.max(0, dialled + Pool.REDIAL - core.loop.running()), this::dial);

@@ -19,6 +19,11 @@ abstract class HoldCall extends Call<Boolean> {
     }
 
     @Override
+    final boolean isUrgent() {
+        return true;
+    }
+
+    @Override
     void onFinish(boolean succeeded) {
         hold.onCallFinished(this, succeeded);
     }

@@ -8,6 +8,7 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -30,6 +31,8 @@ final class Pool {
     private static final long MIN_TICK = 2 * MILLI;
     private static final long MAX_TICK = 100 * MILLI;
     private static final long WAKE_UP = 50 * MILLI; // for the other connections of a node that has just resumed
+
+    private record Target(Address address, @Nullable InetAddress ip) {}
 
     final List<Connection> connections = new CopyOnWriteArrayList<>();
     final List<Endpoint> endpoints = new ArrayList<>();
@@ -156,9 +159,12 @@ final class Pool {
         }
     }
 
+    /** Spares the oldest dial of each target, because a slow link needs all of its time. */
     private boolean evict(List<Connection> extras) {
+        Set<Target> dialled = new HashSet<>();
         for (Connection oldest : extras) {
-            if (!oldest.isOpen() || !(serving.contains(oldest) || oldest.isInUse())) {
+            boolean needed = oldest.isOpen() ? serving.contains(oldest) || oldest.isInUse() : dialled.add(new Target(oldest.address, oldest.ip));
+            if (!needed) {
                 oldest.close(null);
                 return true;
             }
@@ -175,7 +181,7 @@ final class Pool {
         Endpoint endpoint = endpointOf(connection);
         boolean active = connection.welcome.active();
         if (endpoint != null) {
-            endpoint.onOpen(connection.welcome);
+            endpoint.onOpen(connection);
         } else if (connection.fallback == null && isRedundant(connection, active)) {
             connection.close(null);
             return;
@@ -246,7 +252,7 @@ final class Pool {
             core.events.observe(Event.Kind.DISCONNECTED, connection.address, loop.now() - connection.opened, describe(cause));
         }
         if (cause != null && endpoint != null) {
-            endpoint.onClose(wasOpen, cause);
+            endpoint.onClose(connection, wasOpen, cause);
         } else if (cause != null) {
             extraFailure = connection.address + ": " + describe(cause);
         }
@@ -255,7 +261,7 @@ final class Pool {
 
     private @Nullable Endpoint endpointOf(Connection connection) {
         for (Endpoint endpoint : endpoints) {
-            if (endpoint.connection == connection) {
+            if (endpoint.owns(connection)) {
                 return endpoint;
             }
         }
@@ -337,6 +343,22 @@ final class Pool {
         closeReplaced();
         reroute();
         failUnreachable();
+        overlapHangingDials();
+    }
+
+    /**
+     * A dial may hang for as long as a release is retried, although a new one would succeed. Calls that only wait add no dials,
+     * because the node may be overloaded. Nor does the second connection to a single address.
+     */
+    private void overlapHangingDials() {
+        if (hasRoute() || parked.isEmpty()) {
+            return;
+        }
+        for (Endpoint endpoint : endpoints.subList(0, core.config.addresses().size())) {
+            if (endpoint.isHanging() && parked.keySet().stream().anyMatch(Call::isUrgent)) {
+                endpoint.overlap();
+            }
+        }
     }
 
     /** Closes silent connections once another has shown that the cluster serves, which is sooner than the ping timeout. */

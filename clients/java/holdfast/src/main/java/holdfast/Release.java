@@ -64,6 +64,11 @@ class Release extends Call<Boolean> {
     }
 
     @Override
+    boolean isUrgent() {
+        return true;
+    }
+
+    @Override
     long outageLimit() {
         return limit;
     }

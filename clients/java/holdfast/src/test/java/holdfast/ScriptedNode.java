@@ -27,9 +27,10 @@ final class ScriptedNode implements AutoCloseable {
     final AtomicInteger hellos = new AtomicInteger();
     final AtomicInteger ignored = new AtomicInteger();
     final AtomicInteger releases = new AtomicInteger();
-    final BlockingQueue<Callable<Void>> withheld = new LinkedBlockingQueue<>(); // each sends a grant
+    final BlockingQueue<Callable<Void>> withheld = new LinkedBlockingQueue<>(); // each sends a grant or a welcome
     final BlockingQueue<String> refusals = new LinkedBlockingQueue<>(); // each is the message of an acquire that is not allowed
     volatile boolean withholds;
+    volatile boolean withholdsWelcomes;
     volatile boolean pongs = true;
     volatile int features = 3;
     volatile long token = 5;
@@ -109,10 +110,11 @@ final class ScriptedNode implements AutoCloseable {
         if (op == 'R' && !new String(key, UTF_8).equals("holdfast-ready")) {
             releases.incrementAndGet();
         }
-        if (op == 'H') {
+        if (op == 'H' && withholdsWelcomes) {
+            withheld.add(() -> welcome(socket, id, target == null));
+        } else if (op == 'H') {
             hellos.incrementAndGet();
-            send(socket, "HA", id, key, (short) 1, target == null ? 'A' : 'S', name, "", (short) 1024, 600_000, 86_400_000, "", "",
-                    "host:7621 #" + name, features, 5000, cluster);
+            welcome(socket, id, target == null);
         } else if (op != 'P' && target != null) {
             send(socket, op + "M", id, key, target, target.isEmpty() ? "" : "n2");
         } else if (op == 'A' && !refusals.isEmpty()) {
@@ -128,6 +130,11 @@ final class ScriptedNode implements AutoCloseable {
         } else if (op != 'P' || pongs) {
             send(socket, op == 'P' ? "PP" : op + "N", id, key);
         }
+    }
+
+    private Void welcome(Socket socket, int id, boolean active) throws IOException {
+        return send(socket, "HA", id, new byte[0], (short) 1, active ? 'A' : 'S', name, "", (short) 1024, 600_000, 86_400_000, "", "",
+                "host:7621 #" + name, features, 5000, cluster);
     }
 
     private synchronized Void send(Socket socket, String kind, int id, byte[] key, Object... fields) throws IOException {
