@@ -91,6 +91,17 @@ class Decorator(NodeTest, unittest.IsolatedAsyncioTestCase):
         self.assertEqual(lock(passing(in_front, "s"))(order_id=7, count=2), ["orders/7"])
         self.assertRaisesRegex(TypeError, "pass the key's by name", lock(passing(in_front, "s")), 7, 2)
 
+    def test_positions_do_not_count_if_a_keyword_names_one_of_them(self) -> None:
+        def ship(carrier: str, order_id: int, count: int = 1) -> list[str]:
+            return self.held()
+
+        @functools.wraps(ship)
+        def by_carrier(*args: Any, carrier: str) -> list[str]:
+            return ship(carrier, *args)
+
+        locked = self.threads.lock(order_key)(by_carrier)
+        self.assertRaisesRegex(TypeError, "pass the key's by name", locked, 7, 2, carrier="post")  # and not orders/2
+
     async def test_any_keyword_passes(self) -> None:
         async def echo(**kwargs: object) -> object:
             return kwargs

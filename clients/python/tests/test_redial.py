@@ -226,3 +226,13 @@ class HangingDial(NetworkTest):
         with self.assertRaises(TimeoutError):
             await asyncio.wait_for(self.client.lock("other").acquire(), 4.5)
         self.assertEqual(self.server.dials, 1)
+
+    async def test_a_later_attempt_refuses_a_redirect_to_another_cluster(self) -> None:
+        self.enterContext(mock.patch.object(logging.getLogger("holdfast"), "disabled", True))
+        foreign = Server("n2", "b", "theirs")
+        foreign.intercept("H", lambda _: None, 1)
+        self.servers = {"10.0.0.1": Server("n1", "a", "ours", "10.0.0.2:7620"), "10.0.0.2": foreign}
+        with self.assertRaises(holdfast.HoldfastError):
+            await self.start("10.0.0.1", reconnect=NEVER).release("jobs", 7)
+        self.assertGreater(foreign.dials, 1)
+        self.assertEqual(foreign.requests("ARE"), [])
