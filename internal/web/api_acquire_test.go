@@ -176,3 +176,19 @@ func TestInheritedWaitEndsOnTime(t *testing.T) {
 		})
 	}
 }
+
+// A ticket that has left the queue starts the wait that its next request asks for. Repeats of an
+// unlimited wait must not leave a deadline behind that would end it.
+func TestRepeatedUnlimitedWaitGetsNoDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPipeServer(t, Config{})
+		defer p.shutdown()
+		p.newAcquirer()("holder", "k", 0)
+		ticket := locks.Ticket{15: 1}
+		poll := postRequest(fmt.Sprintf("/v1/acquire?key=k&poll=0.5&ticket=%032d", 1))
+		p.requestAndExpect(poll, "202 ")
+		p.requestAndExpect(poll, "202 ")
+		p.server.runCommand(nil, locks.Origin{}, locks.Command{Op: locks.OpCancelTicket, Key: []byte("k"), Ticket: ticket})
+		p.requestAndExpect(poll, "202 ")
+	})
+}
