@@ -8,7 +8,7 @@ import functools
 import inspect
 from collections.abc import AsyncIterator, Callable, Iterator
 from types import CoroutineType
-from typing import NoReturn, TypeVar
+from typing import Any, NoReturn, TypeVar
 
 T = TypeVar("T")
 
@@ -69,7 +69,7 @@ def finished(function: Callable[..., object], result: T, awaited: bool = False) 
     """Returns the result of a call, unless it stands for a body that has yet to run. Only the result can tell: a decorator
     may hide an `async def` or a generator, and may also run it to its end. A generator that an ordinary function returns
     passes, because that function has done its own work."""
-    original = inspect.unwrap(function)
+    original = origin_of(function)
     if _is_generator_function(original):
         deferred = isinstance(result, _LAZY)
     else:
@@ -93,6 +93,17 @@ def body_of(work: object) -> object:
     if isinstance(work, functools.partial):
         return body_of(work.func)
     return work if inspect.isroutine(work) else type(work).__call__
+
+
+def origin_of(function: Any) -> object:
+    """Returns the function behind all wrappers, partials, bound methods and callable objects."""
+    function = inspect.unwrap(function)
+    if isinstance(function, functools.partial):
+        return origin_of(function.func)
+    if inspect.ismethod(function):
+        return origin_of(function.__func__)
+    call = None if inspect.isroutine(function) else getattr(type(function), "__call__", None)
+    return origin_of(call) if inspect.isfunction(call) else function
 
 
 def _refuse(result: object) -> NoReturn:

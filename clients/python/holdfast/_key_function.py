@@ -9,6 +9,8 @@ from collections.abc import Callable, Mapping, Sequence
 from inspect import Parameter
 from typing import Any
 
+from ._deferred import origin_of
+
 KeyFunction = Callable[..., str]
 KeyOfCall = Callable[[Sequence[object], Mapping[str, object]], str]
 
@@ -28,6 +30,7 @@ def bind_by_name(key: KeyFunction, function: Callable[..., object]) -> KeyOfCall
     fixed = {name: value for name, value in fixed.items() if name in wanted or (takes_others and name in declared)}
     names = [name for name, parameter in signature.parameters.items() if parameter.kind is not parameter.VAR_KEYWORD]
     takes_any_name = len(names) < len(signature.parameters)
+    names = [name for name in names if takes_others or name in wanted or name in declared]
     _check_accepts(key, [*fixed, *names], takes_any_name)
 
     def key_of_call(args: Sequence[object], kwargs: Mapping[str, object]) -> str:
@@ -68,7 +71,8 @@ def _as_called(function: Any, wanted: set[str]) -> tuple[inspect.Signature, dict
         return _with_fixed(inner, [function.__self__], {})
     if getattr(function, "__signature__", None) is not getattr(wrapped, "__signature__", None):  # not merely copied
         return _signature(function), {}
-    if isinstance(function, functools.partial):
+    # A partial may also pass the function that it wraps to another one, whose parameters say nothing about the call.
+    if isinstance(function, functools.partial) and origin_of(function.func) is origin_of(function):
         inner, earlier = _as_called(function.func, wanted)
         signature, fixed = _with_fixed(inner, function.args, function.keywords)
         return signature, earlier | fixed

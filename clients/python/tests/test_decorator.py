@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import contextvars
 import dataclasses
 import functools
 import unittest
@@ -66,6 +67,34 @@ class Decorator(NodeTest, unittest.IsolatedAsyncioTestCase):
     def test_the_keywords_of_a_partial(self) -> None:
         courier = functools.wraps(self.ship)(functools.partial(self.ship, carrier="courier"))
         self.assertEqual(self.threads.lock(lambda carrier, **_: carrier)(courier)(7), ["courier"])
+
+    def test_a_partial_that_passes_the_function_to_a_runner(self) -> None:
+        def run(function: Any, *args: object, **kwargs: object) -> Any:
+            return function(*args, **kwargs)
+
+        for runner in run, contextvars.copy_context().run:
+            retried = functools.wraps(self.ship)(functools.partial(runner, self.ship))
+            locked = self.threads.lock(lambda order_id="all", **_: order_key(order_id))(retried)
+            self.assertEqual([locked(7), locked(order_id=7)], [["orders/7"]] * 2)
+
+    def test_a_key_function_need_not_take_a_wrappers_own_parameters(self) -> None:
+        def ship(*, order_id: int) -> list[str]:
+            return self.held()
+
+        @functools.wraps(ship)
+        def wrapper(order_id: int, *args: object, retries: int = 0) -> list[str]:
+            return ship(order_id=order_id)
+
+        locked = self.threads.lock(lambda order_id: order_key(order_id))(wrapper)
+        self.assertEqual([locked(7), locked(order_id=7)], [["orders/7"]] * 2)
+
+    def test_a_wrapped_generator_behind_a_partial_or_an_object(self) -> None:
+        def pages(*_: object) -> Iterator[None]:
+            yield
+
+        for function in functools.partial(passing(pages), 1), type("Pages", (), {"__call__": passing(pages)})():
+            with self.subTest(function):
+                self.assertRaises(TypeError, self.threads.lock(self.key)(function))
 
     def test_a_wrapper_that_declares_other_parameters(self) -> None:
         def ship(session: str, order_id: int, carrier: str = "post") -> list[str]:
