@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import logging
 import os
+import sys
 import weakref
 from typing import TYPE_CHECKING
 
@@ -44,6 +46,17 @@ def inode(descriptor: int) -> int | None:
         return os.fstat(descriptor).st_ino if hasattr(os, "fork") else None
     except OSError:
         return None
+
+
+def warn_of_unsafe_forks() -> None:
+    """uWSGI's master forks without the GIL. If a client's thread has it at that moment, the worker hangs before it runs
+    any Python, so only an option of uWSGI can prevent that."""
+    uwsgi = sys.modules.get("uwsgi")
+    if uwsgi is not None and hasattr(uwsgi, "masterpid") and uwsgi.masterpid() == os.getpid():
+        if "py-call-uwsgi-fork-hooks" not in uwsgi.opt:
+            logging.getLogger("holdfast").warning(
+                "a client is used in uWSGI's master, so a new worker can hang: pass --py-call-uwsgi-fork-hooks or --lazy-apps"
+            )
 
 
 def _after_fork() -> None:

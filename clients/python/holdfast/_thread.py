@@ -187,6 +187,7 @@ class CoreThread:
         """Returns once the core runs, or else the reason why it never will."""
         if not self._started:
             self._refuse_own_thread()
+            _fork.warn_of_unsafe_forks()
             Context().run(threading.Thread(target=self._run, name="holdfast", daemon=True).start)  # it may inherit the context
             with self._starting:
                 pass

@@ -22,7 +22,7 @@ REQUESTS = 24
 
 
 class Servers(NodeTest):
-    def check(self, program: str, options: str) -> None:
+    def check(self, program: str, options: str, warns: bool = False) -> None:
         """Concurrent requests take turns, and no worker holds or releases the lock of the process that forked it."""
         folder = self.enterContext(tempfile.TemporaryDirectory())
         listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
@@ -57,14 +57,15 @@ class Servers(NodeTest):
         self.assertEqual({order["inherited"] for order in orders}, {False})
         held = {lock["key"] for lock in self.node.ask("/v1/locks")["items"]}
         self.assertLessEqual({order["startup"] for order in orders}, held)
+        self.assertEqual("--py-call-uwsgi-fork-hooks" in log.read_text(), warns)
 
     def gunicorn(self, options: str) -> None:
         for preload in "", "--preload":
             with self.subTest(preload):
                 self.check("gunicorn", f"--bind fd://{{fd}} --workers 2 {options} {preload} startup")
 
-    def uwsgi(self, options: str) -> None:
-        self.check("uwsgi", f"--http-socket fd://{{fd}} --processes 2 --need-app --home {sys.prefix} --module startup {options}")
+    def uwsgi(self, options: str, warns: bool = False) -> None:
+        self.check("uwsgi", f"--http-socket fd://{{fd}} --processes 2 --need-app --home {sys.prefix} --module startup {options}", warns)
 
     def test_gunicorn_sync(self) -> None:
         self.gunicorn("--worker-class sync")
@@ -76,13 +77,13 @@ class Servers(NodeTest):
         self.gunicorn("--worker-class gevent")
 
     def test_uwsgi(self) -> None:
-        self.uwsgi("--master")
+        self.uwsgi("--master", warns=True)
 
     def test_uwsgi_without_a_master(self) -> None:
         self.uwsgi("")
 
     def test_uwsgi_threads(self) -> None:
-        self.uwsgi("--master --threads 4")
+        self.uwsgi("--master --threads 4", warns=True)
 
     def test_uwsgi_lazy_apps(self) -> None:
         self.uwsgi("--master --lazy-apps")
@@ -91,10 +92,10 @@ class Servers(NodeTest):
         self.uwsgi("--master --threads 4 --py-call-uwsgi-fork-hooks")
 
     def test_uwsgi_gevent(self) -> None:
-        self.uwsgi("--master --gevent 8 --gevent-monkey-patch")
+        self.uwsgi("--master --gevent 8 --gevent-monkey-patch", warns=True)
 
     def test_uwsgi_gevent_patched_before_the_fork(self) -> None:
-        self.uwsgi("--master --gevent 8 --gevent-early-monkey-patch")
+        self.uwsgi("--master --gevent 8 --gevent-early-monkey-patch", warns=True)
 
 
 def kill_group(leader: subprocess.Popen[bytes]) -> None:
