@@ -226,3 +226,21 @@ func TestAttemptsDoNotOverlapWithoutAnUrgentRequest(t *testing.T) {
 		}
 	})
 }
+
+// An attempt may succeed just as Close closes the connections. Close would wait for its reader forever.
+func TestConnectionThatOpensDuringCloseIsClosed(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		link := h.dialOverLink(nil)
+		late := &endpoint{c: h.client, addr: h.addr(0)}
+		n, err := late.connectOnce(h.Context())
+		if err != nil {
+			h.Fatal(err)
+		}
+		h.client.Close()
+		h.client.addConn(n)
+		synctest.Wait()
+		if open := link.open.Load(); open != 0 {
+			h.Errorf("%d sockets are open after Close", open)
+		}
+	})
+}
