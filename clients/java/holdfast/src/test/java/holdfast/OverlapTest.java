@@ -52,6 +52,15 @@ class OverlapTest {
     }
 
     @Test
+    void extensionOvertakesAHangingDial() {
+        var unused = grant.extendAsync(Duration.ofHours(1));
+        await("a further dial", () -> node.withheld.size() > CONNECTIONS);
+        assertEquals(0, node.ended.get(), "dials that ended before it");
+        node.withholdsWelcomes = false;
+        await("the extension", () -> node.extensionMillis > 0);
+    }
+
+    @Test
     void releaseConnectsOverASlowLink() throws Exception {
         var unused = grant.releaseAsync();
         await("three further dials", () -> node.withheld.size() >= CONNECTIONS + 3);
