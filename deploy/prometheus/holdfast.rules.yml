@@ -47,6 +47,15 @@ groups:
         annotations:
           summary: Writes to the Raft log of {{ $labels.instance }} are slow.
 
+      # Without a target there is no "up" either, so every other rule is silent.
+      - alert: HoldfastNoTargets
+        expr: absent(up{job=~"holdfast.*"})
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Prometheus has no Holdfast target, so no other Holdfast alert can fire.
+
       - alert: HoldfastNodeDown
         expr: up{job=~"holdfast.*"} == 0
         for: 1m

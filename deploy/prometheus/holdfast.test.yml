@@ -50,6 +50,24 @@ tests:
             exp_annotations:
               summary: Writes to the Raft log of n2 are slow.
 
+  - name: the targets disappear from Prometheus, and come back
+    interval: 1m
+    input_series:
+      - series: up{job="holdfast-staging", instance="n1"}
+        values: 0x4 stale _x9 1x5
+      - series: up{job="postgres", instance="db"}
+        values: 1x20
+    alert_rule_test:
+      - {alertname: HoldfastNoTargets, eval_time: 4m}
+      - {alertname: HoldfastNoTargets, eval_time: 9m}
+      - alertname: HoldfastNoTargets
+        eval_time: 14m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: Prometheus has no Holdfast target, so no other Holdfast alert can fire.
+      - {alertname: HoldfastNoTargets, eval_time: 16m}
+
   - name: the active fails, and nobody takes over for a while
     interval: 15s
     input_series:

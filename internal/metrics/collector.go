@@ -2,7 +2,6 @@ package metrics
 
 import (
 	"runtime"
-	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -84,16 +83,9 @@ type collector struct {
 	journal     *journal.Log       // nil without a journal
 }
 
-// Describe implements prometheus.Collector.
-func (c *collector) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range slices.Concat(raftDescs, []*prometheus.Desc{
-		buildInfoDesc, roleDesc, epochDesc, seqDesc, clusterVersionDesc, peerUpDesc, clockSkewDesc, lagSecondsDesc, lagEventsDesc, divergenceDesc, roleChangesDesc, keysDesc, heldDesc, waitersDesc, connectionsDesc,
-		requestsDesc, requestDurationDesc, acquireWaitDesc, holdTimeDesc, redirectsDesc, snapshotsDesc, switchoversDesc, slowConsumersDesc, expiredDesc, forcedDesc, supersededDesc, authFailuresDesc, limitRejectionsDesc, certExpiryDesc, certWarningDesc, tokenAheadDesc,
-		journalSizeDesc, journalSyncsDesc, journalSyncTimeDesc, journalFailuresDesc, longestWaitDesc, deadlocksDesc, historySizeDesc, auditDropsDesc,
-	}) {
-		to <- d
-	}
-}
+// Describe implements prometheus.Collector. It describes nothing, so that there is no second list of
+// the metrics to maintain. The registry still checks the consistency of each scrape.
+func (c *collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (c *collector) Collect(to chan<- prometheus.Metric) {

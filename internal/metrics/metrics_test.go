@@ -2,6 +2,7 @@ package metrics_test
 
 import (
 	"fmt"
+	"maps"
 	"net/http/httptest"
 	"os"
 	"regexp"
@@ -206,6 +207,9 @@ func TestChangeOfRole(t *testing.T) {
 		if strings.HasPrefix(series, `role_changes_total{`) && strings.Contains(series, `to="active"`) {
 			changes += v
 		}
+		if _, existed := before[series]; !existed {
+			t.Errorf("%s did not start at 0, so Prometheus sees no increase", series)
+		}
 	}
 	up, known := after[`peer_up{peer="n2"}`]
 	if changes != 1 || after[`role{role="active"}`] != 1 || after["epoch"] <= before["epoch"] || up != 0 || !known {
@@ -213,10 +217,34 @@ func TestChangeOfRole(t *testing.T) {
 	}
 }
 
+// Prometheus sees no increase in a series that begins at 1.
+func TestEveryResponseIsCountedFromZero(t *testing.T) {
+	fresh := newTestNode(t, nil).scrape(t)
+	names := strings.Join(slices.Collect(maps.Keys(fresh)), "\n")
+	for _, code := range locks.Codes() {
+		isResponse := code != locks.Queued && code != locks.Lost && code != locks.ContendedPush
+		if exported := strings.Contains(names, fmt.Sprintf("status=%q", code)); exported != isResponse {
+			t.Errorf("%v is exported: %v", code, exported)
+		}
+	}
+	b := newTestNode(t, nil)
+	b.acquire("held")
+	for _, op := range []locks.Op{locks.OpAcquire, locks.OpRelease, locks.OpExtend, locks.OpCancel, locks.OpCancelTicket, locks.OpForce, locks.OpRemoveWaiter} {
+		for _, c := range []locks.Command{{Key: []byte("held"), Flags: locks.Try}, {Key: []byte("free"), Lease: -1}, {}} {
+			c.Op = op
+			b.do(c)
+		}
+	}
+	for series := range b.scrape(t) {
+		if _, existed := fresh[series]; !existed {
+			t.Errorf("%s did not start at 0", series)
+		}
+	}
+}
+
 // The number of series does not depend on the keys or owners in use.
 func TestSeriesAreConstant(t *testing.T) {
 	b := newTestNode(t, nil)
-	b.acquire("first") // some series appear only after their first event
 	before := len(b.scrape(t))
 	sink := new(lastReplySink)
 	for i := range 100_000 {
@@ -224,7 +252,7 @@ func TestSeriesAreConstant(t *testing.T) {
 		s.Do([]locks.Command{{Op: locks.OpAcquire, Key: fmt.Append(nil, "key-", i), Lease: time.Minute}})
 	}
 	after := b.scrape(t)
-	if len(after) != before || after["held"] != 100_001 || after[`connections{transport="native"}`] != 100_001 {
+	if len(after) != before || after["held"] != 100_000 || after[`connections{transport="native"}`] != 100_001 {
 		t.Errorf("%d series before, %d after, %v held", before, len(after), after["held"])
 	}
 }

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"holdfast/internal/node"
 )
 
@@ -18,8 +16,6 @@ var (
 	raftCommitTimeDesc = newDesc("raft_commit_seconds", "Time from the proposal of an entry to its commit, on the active node.")
 	raftFsyncTimeDesc  = newDesc("raft_fsync_seconds", "Duration of writes to the Raft log, fsync included.")
 	raftSlowDiskDesc   = newDesc("raft_slow_disk", "1 if a write to the Raft log was slow in the last 10 s or is overdue, else 0.")
-
-	raftDescs = []*prometheus.Desc{raftTermDesc, raftVotersDesc, raftReachableDesc, raftLogBytesDesc, raftReplaysDesc, raftCommitTimeDesc, raftFsyncTimeDesc, raftSlowDiskDesc}
 )
 
 func (e emitter) emitRaft(f *node.Metrics) {

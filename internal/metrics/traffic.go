@@ -1,18 +1,34 @@
 package metrics
 
 import (
+	"slices"
 	"time"
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
 )
 
-// alwaysExportedOutcomes are exported as 0 before they first occur, so that Prometheus sees the
-// first as an increase. Other outcomes appear when they first occur.
-var alwaysExportedOutcomes = map[locks.Op][]locks.Code{
-	locks.OpAcquire: {locks.Granted, locks.NotGranted},
-	locks.OpRelease: {locks.Released, locks.NotHolder},
-	locks.OpExtend:  {locks.Extended, locks.NotHolder},
+// outcomes lists the responses of each operation. They are exported as 0 before they first occur, so
+// that Prometheus sees the first as an increase.
+var outcomes = map[locks.Op][]locks.Code{
+	locks.OpAcquire: {
+		locks.Granted, locks.NotGranted, locks.Cancelled, locks.Mismatch, locks.UpgradeNeeded,
+		locks.BadKey, locks.BadLease, locks.BadWait, locks.BadSlots, locks.BadRetry, locks.BadValue, locks.BadWeight,
+		locks.LimitKeys, locks.LimitKeyBytes, locks.LimitWaiters, locks.LimitKeyWaiters, locks.LimitHolders,
+		locks.LimitAllHolders, locks.LimitOwnerBytes, locks.LimitPending, locks.LimitRequests,
+	},
+	locks.OpRelease:      {locks.Released, locks.NotHolder},
+	locks.OpExtend:       {locks.Extended, locks.NotHolder, locks.BadLease},
+	locks.OpCancel:       {locks.CancelDone, locks.NothingPending},
+	locks.OpCancelTicket: {locks.CancelDone, locks.NoSuchTicket, locks.AlreadyGranted},
+	locks.OpForce:        {locks.ForceDone, locks.HolderChanged},
+	locks.OpRemoveWaiter: {locks.WaiterRemoved, locks.NoSuchTicket},
+}
+
+// isOutcome reports whether a client's request can end with code.
+func isOutcome(op locks.Op, code locks.Code) bool {
+	codes := outcomes[op]
+	return codes != nil && (code == locks.NotAllowed || code == locks.Moved || slices.Contains(codes, code))
 }
 
 const (
@@ -26,14 +42,9 @@ func (e emitter) emitTraffic(t *node.Traffic, redirected uint64) {
 	var moved uint64
 	for op := locks.OpAttach; int(op) < locks.NumOps; op++ {
 		t.Replies[op][locks.Queued] = 0
-		for _, code := range alwaysExportedOutcomes[op] {
-			if t.Replies[op][code] == 0 {
-				e.counter(requestsDesc, 0, t.Transport, op.String(), code.String())
-			}
-		}
-		answered := alwaysExportedOutcomes[op] != nil
+		answered := false
 		for code, times := range t.Replies[op] {
-			if times > 0 {
+			if times > 0 || isOutcome(op, locks.Code(code)) {
 				answered = true
 				e.counter(requestsDesc, times, t.Transport, op.String(), locks.Code(code).String())
 			}

@@ -8,6 +8,7 @@ import (
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node/feed"
+	"holdfast/internal/replica"
 )
 
 // Metrics is a snapshot of a node's measurements. Counts are since the node started.
@@ -33,6 +34,17 @@ type Metrics struct {
 	Quorum  *Quorum
 	Commits locks.Histogram // from proposal to commit, on the active node
 	Syncs   locks.Histogram // writes to the log, fsync included
+}
+
+// zeroRoleChanges returns every count at 0, because Prometheus sees no increase in a series that begins at 1.
+func zeroRoleChanges() map[RoleChange]uint64 {
+	counts := map[RoleChange]uint64{}
+	for _, to := range []Role{Active, Standby, Joining} {
+		for _, why := range replica.Whys() {
+			counts[RoleChange{to, why.String()}] = 0
+		}
+	}
+	return counts
 }
 
 // Transfers counts snapshots and switchovers.
