@@ -82,6 +82,41 @@ func TestStalledDisk(t *testing.T) {
 	})
 }
 
+// A compaction that hangs outside a write keeps entries from the disk too.
+func TestStalledCompaction(t *testing.T) {
+	for _, call := range []string{"create", "rename"} {
+		synctest.Test(t, func(t *testing.T) {
+			m := newMemoryFS()
+			l := mustOpen(t, m)
+			o := newFakeOwner(l)
+			stop, ended := startRun(t, l, o)
+			hangs, resume := false, make(chan struct{})
+			hang := func() error {
+				hangs = true
+				<-resume
+				return nil
+			}
+			if call == "create" {
+				m.beforeCreate = hang
+			} else {
+				m.afterRename = hang
+			}
+			for i := 0; !hangs; i++ { // until a compaction starts
+				o.set(1, i)
+				synctest.Wait()
+			}
+			time.Sleep(defaultStallTimeout + time.Second)
+			close(resume)
+			synctest.Wait()
+			if _, failures := o.reports(); len(failures) != 2 || failures[0] == nil || failures[1] != nil {
+				t.Errorf("%s: trouble %v, want one that is over", call, failures)
+			}
+			stop()
+			<-ended
+		})
+	}
+}
+
 // If the new file cannot be created, entries still go to the current file and become durable.
 func TestFailedCompactionDoesNotBlockAppends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -106,7 +106,9 @@ func (w *writer) startNext() bool {
 	if !w.owner.CaptureChunk(true) {
 		return false
 	}
+	endWatch := w.watchForStall()
 	f, err := w.cfg.Disk.Create(newJournalName)
+	endWatch()
 	if err != nil {
 		w.abandonNext(err)
 		return false
@@ -141,7 +143,10 @@ func (w *writer) flushNext() {
 		w.owner.CaptureChunk(false)
 		return
 	}
-	if err := w.cfg.Disk.Rename(newJournalName, journalName); err != nil {
+	endWatch := w.watchForStall()
+	err := w.cfg.Disk.Rename(newJournalName, journalName)
+	endWatch()
+	if err != nil {
 		if w.currentFile != nil {
 			w.abandonCurrent(err) // it is unknown which file now has the journal's name
 		}
@@ -215,7 +220,7 @@ func (w *writer) writeBatch(f *outputFile, b *batch, sync bool) error {
 	return err
 }
 
-// watchForStall reports a failure to the Owner if the write that follows exceeds stallTimeout. The
+// watchForStall reports a failure to the Owner if the disk call that follows exceeds stallTimeout. The
 // returned function stops the timer, and withdraws that report if it was made.
 func (w *writer) watchForStall() (end func()) {
 	reported := make(chan struct{})
