@@ -88,3 +88,4 @@ func (e *Engine) RedirectTarget() (replica.Rank, bool) { return e.mesh.RedirectT
 func (e *Engine) Founding() replica.Founding           { return e.mesh.Founding() }
 func (e *Engine) FailbackSuspended() bool              { return e.mesh.FailbackSuspended() }
 func (e *Engine) SplitBrainWarning() string            { return e.mesh.SplitBrainWarning() }
+func (e *Engine) SetNotice(n replica.Notice)           { e.mesh.SetNotice(n) }

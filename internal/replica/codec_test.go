@@ -89,6 +89,8 @@ func sampleMessage(k Kind, seed uint64) Message {
 	return m
 }
 
+func noticeBytes(h *Heartbeat) int { return 2 + 16*len(h.Notice.Auth) }
+
 func TestMessagesRoundTrip(t *testing.T) {
 	for k := Kind(1); k < numKinds; k++ {
 		for seed := range uint64(50) {
@@ -116,14 +118,21 @@ func TestMessagesRoundTrip(t *testing.T) {
 					if !reflect.DeepEqual(m, &old) {
 						t.Fatalf("hello without the Raft fields: %v, %+v", err, m)
 					}
-				} else if beat, ok := want.(*Heartbeat); ok && cut == len(b)-16 { // as sent by releases without a founding
+				} else if beat, ok := want.(*Heartbeat); ok && cut == len(b)-noticeBytes(beat) { // as sent by releases without a notice
 					old := *beat
-					old.Founding = Founding{}
+					old.Notice = Notice{}
+					if !reflect.DeepEqual(m, &old) {
+						t.Fatalf("heartbeat without the notice: %v, %+v", err, m)
+					}
+				} else if ok && cut == len(b)-noticeBytes(beat)-16 { // as sent by releases without a founding
+					old := *beat
+					old.Founding, old.Notice = Founding{}, Notice{}
 					if !reflect.DeepEqual(m, &old) {
 						t.Fatalf("heartbeat without the founding: %v, %+v", err, m)
 					}
-				} else if ok && cut == len(b)-24 { // as sent by releases without skew reports
+				} else if ok && cut == len(b)-noticeBytes(beat)-24 { // as sent by releases without skew reports
 					old := *beat
+					old.Notice = Notice{}
 					old.Wall, old.Founding = 0, Founding{}
 					if !reflect.DeepEqual(m, &old) {
 						t.Fatalf("heartbeat without the clock: %v, %+v", err, m)

@@ -64,6 +64,7 @@
 //	Duplicate links, duplicate names, silent links         mesh_link.go
 //	Refusals and ineligibility for promotion               mesh_refuse.go
 //	Heartbeats, liveness, which node is active             mesh_heartbeat.go
+//	What heartbeats carry for operators                    mesh_notice.go
 //	Failback damping and suspension                        mesh_damping.go
 //	Links that use a retired secret                        mesh_retired.go
 //	The cluster version and outdated peers                 mesh_version.go

@@ -204,6 +204,16 @@ func (m *peerMesh) currentRefusals(include func(Refusal) bool) (all []string) {
 	return all
 }
 
+// currentUnlistedRefusals describes each unlisted node that is being refused and may serve apart.
+func (m *peerMesh) currentUnlistedRefusals() (all []string) {
+	for _, s := range m.unlistedRefusals {
+		if s.text != "" && m.mayServeApart(s.code) && m.now.Sub(s.lastSeenAt) < 2*m.cfg.FailureTimeout {
+			all = append(all, s.text)
+		}
+	}
+	return all
+}
+
 // mayServeApart reports whether a node that is refused for this reason can serve beside this one.
 // In Raft mode it lacks a quorum, unless it runs in priority mode or belongs to another cluster.
 func (m *peerMesh) mayServeApart(code Refusal) bool {
@@ -216,12 +226,7 @@ func (m *peerMesh) mayServeApart(code Refusal) bool {
 func (m *peerMesh) updateSplitBrainWarning() {
 	var all []string
 	if m.role == Active {
-		all = m.currentRefusals(m.mayServeApart)
-		for _, s := range m.unlistedRefusals {
-			if s.text != "" && m.mayServeApart(s.code) && m.now.Sub(s.lastSeenAt) < 2*m.cfg.FailureTimeout {
-				all = append(all, s.text)
-			}
-		}
+		all = append(m.currentRefusals(m.mayServeApart), m.currentUnlistedRefusals()...)
 	}
 	was := m.splitBrainWarning
 	m.splitBrainWarning = ""

@@ -1,0 +1,28 @@
+package replica
+
+// Notice is what a node tells its peers only so that they can show it to operators. No election or
+// replication depends on it.
+type Notice struct {
+	JournalFailing bool         // its journal cannot be written, whether or not replies wait for it
+	Auth           []AuthDigest // one for each of its cluster secrets
+}
+
+// AuthDigest summarizes which clients a node admits. It is keyed with a cluster secret, so only
+// digests with the same KeyID can be compared.
+type AuthDigest struct{ KeyID, Sum uint64 }
+
+// SetNotice sets what the following heartbeats carry. The caller must not modify n.Auth afterwards.
+func (m *peerMesh) SetNotice(n Notice) { m.notice = n }
+
+// authDiffers reports whether two nodes are known to admit different clients. That is unknown if one
+// is too old to say, or they share no cluster secret.
+func authDiffers(ours, theirs []AuthDigest) bool {
+	for _, a := range ours {
+		for _, b := range theirs {
+			if a.KeyID == b.KeyID {
+				return a.Sum != b.Sum
+			}
+		}
+	}
+	return false
+}
