@@ -28,11 +28,11 @@ func serveRaftViews(t *testing.T, change func(views []*httpapi.Cluster)) string 
 	for i := range views {
 		views[i] = &httpapi.Cluster{Raft: &httpapi.Raft{Term: 2, Voters: 3, Reachable: 3}}
 		for j, role := range []string{"active", "standby", "standby"} {
-			name := fmt.Sprint("n", j)
+			name, addr := fmt.Sprint("n", j), servers[j].Listener.Addr().String()
 			views[i].Raft.Members = append(views[i].Raft.Members, httpapi.RaftMember{Name: name, Voter: true, Alive: true})
 			views[i].Nodes = append(views[i].Nodes, httpapi.Member{
 				Name: name, Self: i == j, Alive: true, Role: role, Synced: true, Version: "v0.2.0", Disk: "ok",
-				Addresses: httpapi.Addresses{Native: name + ":7620", HTTP: []string{"http://" + servers[j].Listener.Addr().String()}},
+				Addresses: httpapi.Addresses{Native: addr, HTTP: []string{"http://" + addr}},
 			})
 		}
 	}
@@ -67,6 +67,12 @@ func TestMemberCanStop(t *testing.T) {
 		{func(v views) { v[2].Nodes[2].Role = "joining" }, "n1", exitProblemFound, "n2 is not in sync"},
 		{func(v views) { v[2].Nodes[2].Role = "stopping" }, "n1", exitProblemFound, "n2 is stopping"},
 		{func(v views) { v[2].Nodes[2].Disk = "slow" }, "n1", exitProblemFound, "n2 has a slow disk"},
+		{func(v views) { v[2].Nodes[2].JournalFailing = true }, "n1", exitProblemFound, "n2 can't write its journal"},
+		{func(v views) {
+			v[0].Raft, v[1].Raft, v[2] = nil, nil, nil
+			v[0].Nodes[2].Alive, v[1].Nodes[2].Alive = false, false
+			v[1].Nodes[2].Refused = "answered 404"
+		}, "n0", exitProblemFound, "n1 and n2 refuse each other"},
 		{func(v views) { v[2].Trouble = "a write has stalled" }, "n1", exitProblemFound, "n2 does not serve while a write has stalled"},
 		{func(v views) { v[2].Nodes[1].Alive = false }, "n0", exitProblemFound, "n2 cannot reach n1"},
 	} {
@@ -113,13 +119,14 @@ func TestMemberList(t *testing.T) {
 	const want = `Raft mode, term 2: 2 of 3 voters reachable, quorum 2; members: n0, n1, n2 (learner), n3
 
 NODE|ROLE|MEMBERSHIP|LAG|DISK|VERSION|HTTP|NATIVE
-n0|active|voter|0ms|ok|v0.2.0|URL|n0:7620
-n1|standby|voter|250ms|slow|v0.2.0|URL|n1:7620
-n2|standby (no response)|learner|out of sync|unknown|v0.2.0|URL|n2:7620
+n0|active|voter|0ms|ok|v0.2.0|URL|ADDR
+n1|standby|voter|250ms|slow|v0.2.0|URL|ADDR
+n2|standby (no response)|learner|out of sync|unknown|v0.2.0|URL|ADDR
 n3|down|voter|-|unknown|-|-|-
 `
 	o := runCLI(t.Context(), nil, "member", "list", "--http", addr)
 	got := regexp.MustCompile(`http://\S+`).ReplaceAllString(o.stdout, "URL")
+	got = regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllString(got, "ADDR")
 	if got = regexp.MustCompile(`  +`).ReplaceAllString(got, "|"); o.code != exitOK || got != want {
 		t.Errorf("%+v\ngot\n%swant\n%s", o, got, want)
 	}

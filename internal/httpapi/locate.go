@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"errors"
+	"net/http"
 	"net/url"
 	"slices"
 	"time"
@@ -96,7 +97,12 @@ func (c *Client) fetchViewOf(ctx context.Context, base url.URL, name string) (*N
 	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
 	defer cancel()
 	nv := &NodeView{Base: base}
-	if err := c.GetFrom(ctx, &NodeView{Base: base, Name: name}, "/v1/cluster", &nv.View); err != nil {
+	at := &NodeView{Base: base, Name: name}
+	err := c.GetFrom(ctx, at, "/v1/cluster?conditions=1", &nv.View)
+	if refused, ok := errors.AsType[*Problem](err); ok && refused.Status == http.StatusBadRequest { // an older release lacks the parameter
+		err = c.GetFrom(ctx, at, "/v1/cluster", &nv.View)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if !c.listsUnconfigured(&nv.View) || c.refreshClusterID(ctx, base) == nil { // otherwise the addresses could not be checked

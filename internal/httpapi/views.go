@@ -87,6 +87,10 @@ type Member struct {
 	RetiredSecret bool   `json:"retired_secret,omitempty"`
 	Version       string `json:"version,omitempty"` // empty if unknown
 	Disk          string `json:"disk,omitempty"`    // "ok" or "slow"; empty if unknown
+
+	JournalFailing bool     `json:"journal_failing,omitempty"` // only on request
+	AuthDiffers    bool     `json:"auth_differs,omitempty"`    // from the node whose view this is; only on request
+	CutOff         []string `json:"cut_off,omitempty"`         // the third nodes that a peer does not reach; only on request
 }
 
 // Node holds the fields of GET /v1/node that the CLI uses.

@@ -14,8 +14,10 @@ type Health struct {
 
 	// What Detail states, for callers that add to it.
 	NoQuorum     bool
-	SilentActive bool     // the node that Observer reports as active does not respond
-	Troubled     []string // the nodes whose Trouble it quotes
+	SilentActive bool   // the node that Observer reports as active does not respond
+	Troubled     string // the node whose Trouble explains State
+
+	stated []Finding // the findings that it lists after that
 }
 
 // State names the worst fact about a cluster.
@@ -36,6 +38,11 @@ func (h Health) String() string {
 	return string(h.State) + ": " + h.Detail
 }
 
+// States reports whether the line lists f, rather than only its cause.
+func (h Health) States(f Finding) bool {
+	return slices.ContainsFunc(h.stated, func(s Finding) bool { return s.Condition == f.Condition && s.Node.Name == f.Node.Name })
+}
+
 // DescribeHealthy returns what follows "Healthy:" in the line of a cluster without problems.
 func DescribeHealthy(nodes int) string {
 	if nodes == 1 {
@@ -51,20 +58,8 @@ func (c *Cluster) Health() Health {
 	if h.Detail != "" {
 		facts = slices.Insert(facts, 0, h.Detail)
 	}
-	if names := c.names(func(n Node) bool { return n.SlowDisk }); len(names) > 0 {
-		facts = append(facts, subject(names, "has a slow disk", "have slow disks"))
-	}
-	for _, n := range c.Nodes {
-		switch {
-		case h.State == NoService || !n.Alive || n.Active:
-		case n.Trouble != "":
-			facts = append(facts, n.Name+" does not serve while "+n.Trouble)
-			h.Troubled = append(h.Troubled, n.Name)
-		case !n.InSync:
-			facts = append(facts, n.Name+" is not in sync")
-		case c.StatusOf(n.Name) == Learner || c.StatusOf(n.Name) == NonMember:
-			facts = append(facts, n.Name+" is not a voter")
-		}
+	for _, condition := range Conditions {
+		facts = append(facts, c.describeCondition(condition, &h)...)
 	}
 	if live, voters := c.countVoters(); h.State != NoService && live < voters && live == voters/2+1 {
 		facts = append(facts, fmt.Sprintf("%d of %d voters are left, so one more failure stops the service", live, voters))
@@ -74,6 +69,45 @@ func (c *Cluster) Health() Health {
 	}
 	h.Detail = strings.Join(facts, "; ") + "."
 	return h
+}
+
+// describeCondition returns the facts that a condition adds to the line, and records them in h.
+func (c *Cluster) describeCondition(condition *Condition, h *Health) (facts []string) {
+	var names []string
+	for _, n := range c.Nodes {
+		for _, f := range c.Failures(n.Name, Healthy) {
+			if f.Condition == condition && !f.isImplied(h.State) {
+				facts = append(facts, f.String())
+				names = append(names, n.Name)
+				h.stated = append(h.stated, f)
+			}
+		}
+	}
+	if len(names) > 1 && condition.plural != "" {
+		return []string{list(names) + " " + condition.plural}
+	}
+	return facts
+}
+
+// isImplied reports whether the line has f or its cause already, from serviceHealth, absentNodes or
+// another condition.
+func (f Finding) isImplied(state State) bool {
+	n := f.Node
+	switch f.Condition {
+	case Refused, NoQuorum, BesideRefused, InMinority:
+		return true
+	case RetiredSecret: // it may be why the node is not Alive
+		return false
+	case Ineligible:
+		return !n.Alive || state == NoService
+	case JournalFailing:
+		return !n.Active && n.Trouble != "" // which quotes the error
+	case OutOfSync:
+		return !n.Alive || state == NoService || n.Active || n.Trouble != ""
+	case NotVoter:
+		return !n.Alive || state == NoService || n.Trouble != "" || !n.InSync
+	}
+	return !n.Alive
 }
 
 // serviceHealth reports whether exactly one node grants locks, with at most one fact. If so, the
@@ -87,24 +121,26 @@ func (c *Cluster) serviceHealth() Health {
 		return Health{State: SplitBrain, Detail: list(actives) + " are active at the same time, so two clients can hold one lock"}
 	case len(actives) > 1:
 		return Health{State: Degraded, Detail: list(actives) + " each claim to be active, but only the one with a quorum grants locks"}
-	case voters > 0 && live <= voters/2 && (c.ReportedActive == "" || c.ReportedActive == c.Observer):
+	case c.lacksQuorum():
 		return Health{State: NoService, NoQuorum: true, Detail: fmt.Sprintf("there is no quorum: %d of %d voters reachable, %d more needed", live, voters, voters/2+1-live)}
 	case len(actives) == 1:
 		return c.soleActiveHealth(c.node(actives[0]))
 	case c.ReportedActive != "":
 		return Health{State: Degraded, SilentActive: true, Detail: c.ReportedActive + " is active according to " + c.Observer + ", but does not respond"}
 	}
-	if names := c.names(func(n Node) bool { return n.Trouble != "" }); len(names) > 0 {
-		return Health{State: NoService, Troubled: names[:1], Detail: names[0] + " does not serve while " + c.node(names[0]).Trouble}
+	for _, n := range c.Nodes {
+		if text := Ineligible.describe(c, n); text != "" {
+			return Health{State: NoService, Troubled: n.Name, Detail: n.Name + " " + text}
+		}
 	}
 	return Health{State: NoService, Detail: "no node is active, so no lock is granted"}
 }
 
 // soleActiveHealth looks for signs of a second active node that the observer cannot see.
 func (c *Cluster) soleActiveHealth(active Node) Health {
-	switch {
-	case active.Trouble != "":
-		h := Health{State: PossibleSplitBrain, Troubled: []string{active.Name}, Detail: active.Name + " is active, but " + active.Trouble}
+	switch text := BesideRefused.describe(c, active); {
+	case text != "":
+		h := Health{State: PossibleSplitBrain, Troubled: active.Name, Detail: active.Name + " " + text}
 		if c.Raft {
 			h.State = Degraded
 		}

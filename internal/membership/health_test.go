@@ -18,7 +18,7 @@ func TestHealth(t *testing.T) {
 		want   string
 	}{
 		{true, func(*Cluster) {}, ""},
-		{false, func(c *Cluster) { c.Nodes[1].Problem = "is stopping" }, ""},
+		{false, func(c *Cluster) { c.Nodes[1].Stopping = true }, ""},
 		{true, func(c *Cluster) { down(c, 2) },
 			"Degraded: voter n2 is down or cut off from n0; 2 of 3 voters are left, so one more failure stops the service."},
 		{false, func(c *Cluster) { down(c, 2) },
@@ -29,7 +29,14 @@ func TestHealth(t *testing.T) {
 			"No service: there is no quorum: 1 of 3 voters reachable, 1 more needed; voters n1 and n2 are down or cut off from n0."},
 		{true, func(c *Cluster) { noActive(c); c.Nodes[1].InSync = false }, "No service: no node is active, so no lock is granted."},
 		{true, func(c *Cluster) { noActive(c); c.Members, c.Nodes[0].Trouble = nil, "it waits for n1" }, "No service: n0 does not serve while it waits for n1."},
-		{true, func(c *Cluster) { c.Members[1].Voter, c.Nodes[2].SlowDisk = false, true }, "Degraded: n2 has a slow disk; n1 is not a voter."},
+		{true, func(c *Cluster) { c.Members[1].Voter, c.Nodes[2].SlowDisk = false, true }, "Degraded: n2 has a slow disk; n1 is a learner."},
+		{false, func(c *Cluster) { c.Nodes[0].JournalFailing, c.Nodes[2].JournalFailing = true, true }, "Degraded: n0 and n2 can't write their journals."},
+		{false, func(c *Cluster) {
+			noActive(c)
+			c.Nodes[0].JournalFailing, c.Nodes[0].Trouble = true, "it can't write its journal"
+		}, "No service: n0 does not serve while it can't write its journal."},
+		{true, func(c *Cluster) { down(c, 2); c.Nodes[1].CutOff = []string{"n2"} },
+			"Degraded: voter n2 is down or cut off from n0; 2 of 3 voters are left, so one more failure stops the service."},
 		{true, func(c *Cluster) { c.Members = append(c.Members, Member{Name: "old"}) }, "Degraded: old is a Raft member but not in HOLDFAST_PEERS."},
 		{false, func(c *Cluster) { down(c, 1); c.Nodes[1].Active = true },
 			"Split brain: n0 and n1 are active at the same time, so two clients can hold one lock; n1 is running, but cut off from n0."},

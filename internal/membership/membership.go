@@ -1,5 +1,6 @@
-// Package membership judges a cluster's health, and whether it keeps serving without one of its nodes.
-// The CLI and the dashboard share these rules, and each supplies the facts that it can observe.
+// Package membership judges nodes and their cluster. Conditions lists what can be wrong with a node,
+// and the probes, the metrics, the health line, its warnings and CheckStop all follow from that list.
+// A node and the CLI each supply the facts that they can observe.
 package membership
 
 import "slices"
@@ -12,21 +13,33 @@ type Cluster struct {
 
 	Observer       string // the node whose view this is
 	ReportedActive string // the active node according to Observer, even if it is not Active here
+
+	RefusedUnlisted int // how many nodes Observer refuses that are missing from its peer list
 }
 
 // Node is an entry of the peer list.
 type Node struct {
-	Name     string
-	Alive    bool
-	Running  bool // it responds or some node reaches it, even if it is not Alive for the active node
-	Stopped  bool // it is not Alive, and had announced a graceful shutdown
-	Active   bool
-	InSync   bool
-	SlowDisk bool
-	Refused  bool     // it and another node refuse each other
-	Problem  string   // any other reason not to rely on it; follows its name in a sentence
-	Trouble  string   // its own report; completes "it is active, but" or "it does not serve while"
-	CutOff   []string // the nodes that it cannot reach, if known
+	Name           string
+	Alive          bool
+	Running        bool // it responds or some node reaches it, even if it is not Alive for the active node
+	Silent         bool // the CLI has asked it, and got no response
+	Stopping       bool
+	Stopped        bool // it is not Alive, and had announced a graceful shutdown
+	Active         bool
+	InSync         bool
+	SlowDisk       bool
+	JournalFailing bool
+	Refused        bool   // it and the observer refuse each other
+	Trouble        string // its own report; completes "it is active, but" or "it does not serve while"
+
+	// Other nodes, as far as is known.
+	CutOff          []string // those that it cannot reach
+	Refusing        []string // those that it refuses, or that refuse it
+	SecretRetiredOn []string // those that no longer accept its cluster secret
+	AuthDiffersFrom []string // those that admit other clients
+
+	NativePortError    string // why the CLI cannot connect to its native port
+	CertificateWarning string
 }
 
 // Member is a Raft member. A member belongs to one data directory, so it can be dead while a node

@@ -52,7 +52,7 @@ func (c *Cluster) checkCluster(name string) error {
 	actives := c.names(func(n Node) bool { return n.Active })
 	switch {
 	case len(actives) == 0:
-		if h := c.serviceHealth(); h.NoQuorum || len(h.Troubled) > 0 {
+		if h := c.serviceHealth(); h.NoQuorum || h.Troubled != "" {
 			return fmt.Errorf("%w: %s", ErrNoActive, h.Detail)
 		}
 		return ErrNoActive
@@ -63,12 +63,25 @@ func (c *Cluster) checkCluster(name string) error {
 		if c.Raft || n.Name == name {
 			continue
 		}
-		if n.Refused { // its refusal can keep a standby from being promoted
-			return fmt.Errorf("%s is refused by another node: fix or stop it first", n.Name)
+		if text := Refused.describe(c, n); text != "" { // its refusal can keep a standby from being promoted
+			return fmt.Errorf("%s %s: %s", n.Name, text, Refused.Advice)
 		}
 		for _, other := range n.CutOff { // the node that stops may be all that connects them
 			if peer := c.node(other); other != name && (peer.Alive || peer.Running) {
 				return fmt.Errorf("%s cannot reach %s, so both could become active", n.Name, other)
+			}
+		}
+	}
+	return c.checkRefusals(name)
+}
+
+// checkRefusals finds a refusal that only a standby sees, as when another service responds at its
+// address for a node that is down. In priority mode, that can keep the standby from being promoted.
+func (c *Cluster) checkRefusals(name string) error {
+	for _, n := range c.Nodes {
+		for _, other := range n.Refusing {
+			if !c.Raft && n.Alive && n.Name != name && other != name {
+				return fmt.Errorf("%s and %s refuse each other: fix that first", n.Name, other)
 			}
 		}
 	}
@@ -102,8 +115,8 @@ func (c *Cluster) healthyWithout(name string) (healthy, problems []string) {
 		if n.Name == name {
 			continue
 		}
-		if problem := c.problemOf(n); problem != "" {
-			problems = append(problems, n.Name+" "+problem)
+		if failures := c.Failures(n.Name, Takeover); len(failures) > 0 {
+			problems = append(problems, failures[0].String())
 		} else {
 			candidates = append(candidates, n)
 		}
@@ -121,22 +134,4 @@ func (c *Cluster) healthyWithout(name string) (healthy, problems []string) {
 		}
 	}
 	return healthy, problems
-}
-
-func (c *Cluster) problemOf(n Node) string {
-	switch status := c.StatusOf(n.Name); {
-	case !n.Alive:
-		return "is down"
-	case n.Problem != "":
-		return n.Problem
-	case status == Learner:
-		return "is a learner"
-	case status == NonMember:
-		return "is not a member"
-	case n.SlowDisk: // every response would wait for it
-		return "has a slow disk"
-	case !n.InSync:
-		return "is not in sync"
-	}
-	return ""
 }

@@ -30,6 +30,7 @@ func TestCheckStop(t *testing.T) {
 	unlisted := func(c *Cluster) { c.Nodes, c.Members[3].Alive = c.Nodes[:3], false }
 	refused := func(c *Cluster) { c.Nodes[2] = Node{Name: "n2", Refused: true} }
 	cutOff := func(c *Cluster) { c.Nodes[1].CutOff, c.Nodes[2].CutOff = []string{"n2"}, []string{"n1"} }
+	wrongAddress := func(c *Cluster) { down(c); c.Nodes[1].Refusing = []string{"n2"} }
 	bridged := func(c *Cluster) { // only n1 reaches n2
 		c.Nodes[0].CutOff, c.Nodes[2] = []string{"n2"}, Node{Name: "n2", Running: true}
 	}
@@ -54,7 +55,7 @@ func TestCheckStop(t *testing.T) {
 		{"one of four down", raft, 4, down, "n1", "the quorum needs 3 healthy voters, and 2 would remain: n2 is down"},
 		{"one of five down", raft, 5, down, "n1", "n0 n3 n4"},
 		{"out of sync", raft, 3, func(c *Cluster) { c.Nodes[2].InSync = false }, "n1", oneOfTwo + "n2 is not in sync"},
-		{"other problem", raft, 3, func(c *Cluster) { c.Nodes[2].Problem = "is stopping" }, "n1", oneOfTwo + "n2 is stopping"},
+		{"other problem", raft, 3, func(c *Cluster) { c.Nodes[2].Stopping = true }, "n1", oneOfTwo + "n2 is stopping"},
 		{"slow disk needed", raft, 3, slow, "n1", oneOfTwo + "n2 has a slow disk"},
 		{"slow disk not needed", raft, 5, slow, "n1", "n0 n3 n4"},
 		{"own slow disk", raft, 3, slow, "n2", "n0 n1"},
@@ -77,6 +78,9 @@ func TestCheckStop(t *testing.T) {
 		{"the only path to a standby", priority, 3, bridged, "n1", "n0 cannot reach n2, so both could become active"},
 		{"the standby beyond that path", priority, 3, bridged, "n2", "n0 n1"},
 		{"another is refused", priority, 3, refused, "n0", "n2 is refused by another node: fix or stop it first"},
+		{"only a standby is refused", priority, 3, wrongAddress, "n0", "n1 and n2 refuse each other: fix that first"},
+		{"that standby", priority, 3, wrongAddress, "n1", "n0"},
+		{"own failing journal", priority, 2, func(c *Cluster) { c.Nodes[0].JournalFailing = true }, "n0", "n1"},
 		{"itself refused", priority, 3, refused, "n2", "n0 n1"},
 	} {
 		c := healthyCluster(tt.raft, tt.size)

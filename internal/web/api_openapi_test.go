@@ -88,7 +88,7 @@ func TestInputsAreDocumented(t *testing.T) {
 		"similarOwners": paramNamesOf(ownerSchema), "holders": paramNamesOf(params.Holders),
 		"livez": paramNamesOf(healthSchema), "readyz": paramNamesOf(healthSchema), "healthz": paramNamesOf(healthSchema),
 		"active": paramNamesOf(healthSchema), "standby": paramNamesOf(healthSchema),
-		"removeMember": paramNamesOf(memberSchema), "handoff": paramNamesOf(handoffSchema), "cluster": {}, "webSocket": {}, "nativeTunnel": {},
+		"removeMember": paramNamesOf(memberSchema), "handoff": paramNamesOf(handoffSchema), "cluster": paramNamesOf(clusterSchema), "webSocket": {}, "nativeTunnel": {},
 		"forceRelease": paramNamesOf(params.ForceRelease), "removeWaiter": paramNamesOf(params.RemoveWaiter),
 		"node": paramNamesOf(nodeSchema), "discovery": {}, "metrics": {}, "version": {}, "openapi": {}, "problem": {},
 	}

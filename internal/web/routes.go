@@ -8,7 +8,6 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"holdfast/internal/auth"
-	"holdfast/internal/node"
 	"holdfast/internal/web/params"
 	"holdfast/internal/web/reply"
 )
@@ -31,7 +30,7 @@ func (s *Server) newRouter() http.Handler {
 		r.Group(func(r chi.Router) {
 			r.Use(s.requireScope(auth.Read))
 			routeGet(r.With(s.forwardToNamedNode), "/v1/node", jsonHandler(nodeSchema, s.nodeView))
-			routeGet(r.With(s.forwardToNamedNode), "/v1/cluster", jsonHandler(params.None, s.clusterView))
+			routeGet(r.With(s.forwardToNamedNode), "/v1/cluster", jsonHandler(clusterSchema, s.clusterView))
 			routeGet(r, "/metrics", rejectInput(s.serveMetrics))
 		})
 		r.Group(func(r chi.Router) {
@@ -76,8 +75,8 @@ func (s *Server) addPublicRoutes(r chi.Router) {
 	routeGet(r, "/livez", jsonHandler(healthSchema, s.healthHandler(checkAlive)))
 	routeGet(r, "/readyz", jsonHandler(healthSchema, s.healthHandler(checkReady)))
 	routeGet(r, "/healthz", jsonHandler(healthSchema, s.healthHandler(checkReady)))
-	routeGet(r, "/active", jsonHandler(healthSchema, s.healthHandler(checkRole(node.Active))))
-	routeGet(r, "/standby", jsonHandler(healthSchema, s.healthHandler(checkRole(node.Standby))))
+	routeGet(r, "/active", jsonHandler(healthSchema, s.healthHandler(checkActive)))
+	routeGet(r, "/standby", jsonHandler(healthSchema, s.healthHandler(checkStandby)))
 	routeGet(r, "/v1/version", jsonHandler(params.None, s.versionView))
 	routeGet(r.With(s.forwardToNamedNode), "/v1/ws", s.handleWebSocket) // authenticates by itself, because browsers cannot set headers
 	if s.cfg.ServeNative != nil {

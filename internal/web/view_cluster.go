@@ -7,8 +7,15 @@ import (
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
+	"holdfast/internal/web/params"
 	"holdfast/internal/web/reply"
 )
+
+type clusterInput struct{ conditions bool }
+
+var clusterSchema = params.Schema[clusterInput]{
+	params.Optional("conditions", func(in *clusterInput) *bool { return &in.conditions }, params.Bool),
+}
 
 type clusterBody struct {
 	Active            *activeNodeBody    `json:"active"`        // null if unknown
@@ -60,9 +67,13 @@ type memberBody struct {
 	RetiredSecret bool            `json:"retired_secret,omitempty"`
 	Version       string          `json:"version,omitempty"`
 	Disk          node.DiskHealth `json:"disk,omitempty"`
+
+	JournalFailing bool     `json:"journal_failing,omitempty"` // only on request
+	AuthDiffers    bool     `json:"auth_differs,omitempty"`    // only on request
+	CutOff         []string `json:"cut_off,omitempty"`         // only on request
 }
 
-func (s *Server) clusterView(*http.Request, struct{}) *reply.Response {
+func (s *Server) clusterView(_ *http.Request, in clusterInput) *reply.Response {
 	at, st := s.activeNode(), s.node.Status()
 	body := clusterBody{
 		Active: s.newActiveNodeBody(at), FailbackSuspended: at.FailbackSuspended, Nodes: []memberBody{},
@@ -73,7 +84,12 @@ func (s *Server) clusterView(*http.Request, struct{}) *reply.Response {
 	}
 	var line []string
 	for _, m := range s.members() {
-		body.Nodes = append(body.Nodes, s.newMemberBody(&m))
+		member := s.newMemberBody(&m)
+		if in.conditions {
+			member.JournalFailing, member.AuthDiffers = m.JournalFailing, m.AuthDiffers
+			member.CutOff = m.CutOff
+		}
+		body.Nodes = append(body.Nodes, member)
 		state := m.Role.String()
 		if !m.Alive {
 			state = "not heard"

@@ -3,6 +3,7 @@ package web
 import (
 	"net/http"
 
+	"holdfast/internal/membership"
 	"holdfast/internal/node"
 	"holdfast/internal/web/params"
 	"holdfast/internal/web/reply"
@@ -20,45 +21,54 @@ type healthBody struct {
 	Checks []reply.Check `json:"checks,omitempty"`
 }
 
-// healthHandler returns a handler that responds 200 if check passes. Reading the status takes the
-// node's mutex, so the probe of a deadlocked node times out, as it should.
-func (s *Server) healthHandler(check func(*node.Status) reply.Check) func(*http.Request, healthInput) *reply.Response {
+// probe judges a node by its role and its view of the cluster. The result must reveal no details,
+// because probes are unauthenticated.
+type probe func(node.Role, *membership.Cluster) reply.Check
+
+// healthHandler returns a handler that responds 200 if check passes. Observing the node takes its
+// mutex, so the probe of a deadlocked node times out, as it should.
+func (s *Server) healthHandler(check probe) func(*http.Request, healthInput) *reply.Response {
 	return func(_ *http.Request, in healthInput) *reply.Response {
-		st := s.node.Status()
-		c := check(&st)
-		role := st.Role.String()
+		role, cluster := s.node.Observe()
+		c := check(role, cluster)
 		var shown []reply.Check
 		if in.verbose {
 			shown = []reply.Check{{Name: "serving", OK: true, Detail: "the lock table responds"}, c}
 		}
 		if c.OK {
-			return reply.OK(healthBody{"ok", role, shown}, "ok")
+			return reply.OK(healthBody{"ok", role.String(), shown}, "ok")
 		}
-		return reply.FailWith(reply.Unavailable, c.Detail, reply.Extensions{Role: role, Checks: shown})
+		return reply.FailWith(reply.Unavailable, c.Detail, reply.Extensions{Role: role.String(), Checks: shown})
 	}
 }
 
-// checkAlive passes on any node that responds, whatever the state of its peers.
-func checkAlive(st *node.Status) reply.Check {
-	return reply.Check{Name: "alive", OK: true, Detail: describeRole(st)}
+func checkAlive(role node.Role, c *membership.Cluster) reply.Check {
+	return checkSelf("alive", membership.Live, role, c)
 }
 
-// checkReady passes on the active node and on a standby that is in sync. If standbys were never
-// ready, a rolling update would wait forever.
-func checkReady(st *node.Status) reply.Check {
-	if st.Problem != "" { // omit the details: this endpoint is unauthenticated
-		return reply.Check{Name: "ready", OK: false, Detail: describeRole(st) + " and no node is active: /v1/cluster says why"}
-	}
-	if st.Role == node.Standby && !st.Synced {
-		return reply.Check{Name: "ready", OK: false, Detail: "this node is a standby that is not in sync with an active node"}
-	}
-	return reply.Check{Name: "ready", OK: st.Role == node.Active || st.Role == node.Standby, Detail: describeRole(st)}
+// checkReady passes on a standby too. If standbys were never ready, a rolling update would wait forever.
+func checkReady(role node.Role, c *membership.Cluster) reply.Check {
+	return checkSelf("ready", membership.Ready, role, c)
 }
 
-func checkRole(want node.Role) func(*node.Status) reply.Check {
-	return func(st *node.Status) reply.Check {
-		return reply.Check{Name: want.String(), OK: st.Role == want, Detail: describeRole(st)}
-	}
+func checkActive(role node.Role, c *membership.Cluster) reply.Check {
+	return checkSelf("active", membership.Serving, role, c)
 }
 
-func describeRole(st *node.Status) string { return "this node is " + st.Role.String() }
+func checkStandby(role node.Role, _ *membership.Cluster) reply.Check {
+	return reply.Check{Name: "standby", OK: role == node.Standby, Detail: describeRole(role)}
+}
+
+func checkSelf(name string, check membership.Check, role node.Role, c *membership.Cluster) reply.Check {
+	result := reply.Check{Name: name, OK: c.Passes(c.Observer, check), Detail: describeRole(role)}
+	switch failures := c.Failures(c.Observer, check); {
+	case len(failures) == 0 || failures[0].Condition == membership.Stopping:
+	case failures[0].Condition != membership.OutOfSync:
+		result.Detail += ", but has a problem: /v1/cluster says which"
+	case role == node.Standby:
+		result.Detail = "this node is a standby that is not in sync with an active node"
+	}
+	return result
+}
+
+func describeRole(role node.Role) string { return "this node is " + role.String() }

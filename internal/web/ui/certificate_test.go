@@ -15,7 +15,7 @@ func TestCertificateWarning(t *testing.T) {
 			c.UI.Certificate = func() ui.Certificate { return ui.Certificate{Warning: warning} }
 		})
 		_, page := doRequest(t, s, "GET", "/ui/locks", nil)
-		if !strings.Contains(page, "Healthy:") || !strings.Contains(page, want) || strings.Contains(page, "certificate-warning") != (want != "") {
+		if !strings.Contains(page, "Healthy:") || !strings.Contains(page, want) || strings.Contains(page, "Warning for") != (want != "") {
 			t.Errorf("warning %q: want Healthy and %q in:\n%s", warning, want, page)
 		}
 	}

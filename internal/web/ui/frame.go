@@ -32,7 +32,7 @@ type layout struct {
 	OtherNodes    []navLink // links to this page on other nodes, shown if this one becomes unreachable
 	Flash         *flash
 
-	CertificateWarning string // about this node; "" if there is none
+	Warnings []membership.Finding // shown below the health line
 
 	Deadlocks int // suspected deadlocks among the keys that the viewer may read
 
@@ -82,11 +82,14 @@ func (u *UI) newLayout(r *http.Request, page, title string) layout {
 		f.ReturnURL = "/"
 	}
 	members, active := u.membersForBrowser(r), u.cfg.Active()
-	f.Health = observeCluster(members, st.Quorum, active).Health()
-	f.HealthyDetail = membership.DescribeHealthy(len(members))
-	if u.cfg.Certificate != nil {
-		f.CertificateWarning = u.cfg.Certificate().Warning
+	cluster := node.ObserveCluster(members, st.Quorum, active)
+	for i := range members {
+		if members[i].Self && u.cfg.Certificate != nil {
+			cluster.Nodes[i].CertificateWarning = u.cfg.Certificate().Warning
+		}
 	}
+	f.Health, f.Warnings = cluster.Health(), cluster.Warnings()
+	f.HealthyDetail = membership.DescribeHealthy(len(members))
 	f.OtherNodes = linksToOtherNodes(members, f.ReturnURL)
 	if !active.Here {
 		f.Replica = u.newReplicaNote(r)

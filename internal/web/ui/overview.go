@@ -178,7 +178,7 @@ func nodeRows(members []node.Member, q *node.Quorum, at node.ActiveNode, now tim
 		}
 		all = append(all, row)
 	}
-	cluster := observeCluster(members, q, at)
+	cluster := node.ObserveCluster(members, q, at)
 	for _, name := range cluster.Unlisted() {
 		row := newNodeRow(&node.Member{Name: name, Reason: "not in HOLDFAST_PEERS"}, now, false)
 		row.Rank = "–"
@@ -200,31 +200,6 @@ func nodeRows(members []node.Member, q *node.Quorum, at node.ActiveNode, now tim
 		}
 	}
 	return all
-}
-
-func observeCluster(members []node.Member, q *node.Quorum, at node.ActiveNode) *membership.Cluster {
-	c := &membership.Cluster{Raft: q != nil, ReportedActive: at.Name}
-	for _, m := range members {
-		hasActiveRole := m.Role == node.Active || (m.Role == node.Stopping && m.Name == at.Name)
-		n := membership.Node{
-			Name: m.Name, Alive: m.Alive, Stopped: m.Stopped, Refused: m.Refused != "", SlowDisk: m.Disk == node.DiskSlow,
-			Active: m.ReportedActive || (m.Alive && hasActiveRole),
-			InSync: m.Synced && m.Role != node.Joining,
-		}
-		if m.Role == node.Stopping {
-			n.Problem = "is stopping"
-		}
-		if m.Self {
-			c.Observer, n.Trouble = m.Name, at.Problem
-		}
-		c.Nodes = append(c.Nodes, n)
-	}
-	if c.Raft {
-		for _, m := range q.Members {
-			c.Members = append(c.Members, membership.Member{Name: m.Name, Voter: m.Voter, Alive: m.Alive})
-		}
-	}
-	return c
 }
 
 func newNodeRow(m *node.Member, now time.Time, frozen bool) nodeRow {

@@ -23,9 +23,9 @@ func NewStatusCmd(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the cluster's problems and nodes",
-		Long: `Show the cluster's health in one line, and any further problem below it. Then
-show each node's role, the time and reason of its last role change, its log
-position and its replication lag.
+		Long: `Show the cluster's health in one line, and any further problem or warning below
+it. Then show each node's role, the time and reason of its last role change, its
+log position and its replication lag.
 
 One reachable node is enough. The nodes that it reports are queried too.
 
@@ -46,7 +46,7 @@ nodes respond; 125 no node responds, or refused.`,
 				return cli.ExplainHTTPError(err)
 			}
 			s := NewClusterStatus(cmd.Context(), c, survey)
-			s.fetchCertificateWarnings(cmd.Context(), c, survey)
+			s.findWarnings(cmd.Context(), c, survey)
 			if output == cli.OutputJSON {
 				err = display.WriteJSON(a.Stdout, s)
 			} else {
@@ -69,6 +69,7 @@ type ClusterStatus struct {
 	FailbackSuspended bool          `json:"take_back_off"` // failback is off after a manual switchover
 	Health            string        `json:"health"`        // the first line of the text; empty if nothing is wrong
 	Problems          []string      `json:"problems"`
+	Warnings          []string      `json:"warnings"`
 	*activeLoad                     // nil if the active node does not respond
 	Nodes             []NodeStatus  `json:"nodes"`
 	Raft              *httpapi.Raft `json:"raft,omitempty"`
@@ -94,18 +95,20 @@ type NodeStatus struct {
 
 	CertificateWarning string `json:"certificate_warning,omitempty"`
 
-	reportsActive bool // by its own account, which includes a drain
-	cutOff        bool // it responds, but the most authoritative node does not reach it
+	reportsActive   bool   // by its own account, which includes a drain
+	cutOff          bool   // it responds, but the most authoritative node does not reach it
+	nativePortError string // why this command cannot connect to its native port
 }
 
 func (n *NodeStatus) isActive() bool { return n.Role == "active" || n.reportsActive }
 
 func NewClusterStatus(ctx context.Context, c *httpapi.Client, survey *httpapi.Survey) *ClusterStatus {
-	s := &ClusterStatus{FailbackSuspended: survey.Best.View.FailbackSuspended, Raft: survey.Best.View.Raft, Problems: []string{}}
+	s := &ClusterStatus{FailbackSuspended: survey.Best.View.FailbackSuspended, Raft: survey.Best.View.Raft, Problems: []string{}, Warnings: []string{}}
 	s.Version = survey.Best.View.Version
 	for _, member := range survey.Best.View.Nodes {
 		node := NodeStatus{Member: member}
-		node.Self = false
+		node.Self = false // like the next two, it is relative to one node's view
+		node.AuthDiffers, node.CutOff = false, nil
 		if at := survey.ViewOf(member.Name); at != nil {
 			node.cutOff = !member.Alive
 			node.applySelfReport(at)
@@ -138,6 +141,7 @@ func (n *NodeStatus) applySelfReport(at *httpapi.NodeView) {
 			n.Epoch = self.Epoch
 			n.Seq = self.Seq
 			n.Synced = self.Synced
+			n.JournalFailing = self.JournalFailing
 		}
 	}
 }
@@ -150,7 +154,7 @@ func (s *ClusterStatus) fetchLoad(ctx context.Context, c *httpapi.Client, at *ht
 }
 
 func writeStatus(a *cli.App, s *ClusterStatus) error {
-	fmt.Fprintf(a.Stdout, "%s\n\n", escape.Unprintable([]byte(strings.Join(append(s.HealthLines(), s.certificateLines()...), "\n"))))
+	fmt.Fprintf(a.Stdout, "%s\n\n", escape.Unprintable([]byte(strings.Join(append(s.HealthLines(), s.warningLines()...), "\n"))))
 	if s.activeLoad != nil && !s.NoService {
 		fmt.Fprintf(a.Stdout, "%s is active: %s held, %s, %s\n\n", display.Text(s.Active), display.Pluralize(s.Held, "lock"), display.Pluralize(s.Waiters, "waiter"), display.Pluralize(s.Sessions, "connection"))
 	}

@@ -1,0 +1,69 @@
+package node
+
+import (
+	"holdfast/internal/membership"
+	"holdfast/internal/replica"
+)
+
+// This file gathers the facts from which package membership judges this node and its cluster.
+
+// AuthDigest summarizes which clients a node admits, for comparison with its peers.
+type AuthDigest = replica.AuthDigest
+
+// SetAuthDigests sets this node's digests, one for each cluster secret. It keeps the slice.
+func (n *Node) SetAuthDigests(digests []AuthDigest) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.authDigests = digests
+	n.publishNoticeLocked()
+}
+
+func (n *Node) publishNoticeLocked() {
+	n.engine.SetNotice(replica.Notice{JournalFailing: n.journal.writeError != "", Auth: n.authDigests})
+}
+
+// Observe returns the node's role and its view of the cluster, both of the same instant.
+func (n *Node) Observe() (Role, *membership.Cluster) {
+	n.takeMutexForClient()
+	defer n.mu.Unlock()
+	st := n.engine.Status()
+	c := ObserveCluster(n.membersLocked(st), n.engine.Quorum(), n.activeNodeLocked())
+	c.RefusedUnlisted = st.RefusedUnlisted
+	return n.roleLocked(), c
+}
+
+// ObserveCluster converts one node's view of the cluster. q is nil except in Raft mode.
+func ObserveCluster(members []Member, q *Quorum, at ActiveNode) *membership.Cluster {
+	c := &membership.Cluster{Raft: q != nil, ReportedActive: at.Name}
+	var authDiffers []string
+	for _, m := range members {
+		if m.Self {
+			c.Observer = m.Name
+		}
+		if m.AuthDiffers {
+			authDiffers = append(authDiffers, m.Name)
+		}
+	}
+	for _, m := range members {
+		hasActiveRole := m.Role == Active || (m.Role == Stopping && m.Self && at.Here)
+		n := membership.Node{
+			Name: m.Name, Alive: m.Alive, Stopping: m.Role == Stopping, Stopped: m.Stopped, Refused: m.Refused != "",
+			Active:   m.ReportedActive || (m.Alive && hasActiveRole),
+			InSync:   m.Synced && m.Role != Joining,
+			SlowDisk: m.Disk == DiskSlow, JournalFailing: m.JournalFailing, CutOff: m.CutOff,
+		}
+		if m.Self {
+			n.Trouble, n.AuthDiffersFrom = at.Problem, authDiffers
+		}
+		if m.RetiredSecret {
+			n.SecretRetiredOn = []string{c.Observer}
+		}
+		c.Nodes = append(c.Nodes, n)
+	}
+	if c.Raft {
+		for _, m := range q.Members {
+			c.Members = append(c.Members, membership.Member{Name: m.Name, Voter: m.Voter, Alive: m.Alive})
+		}
+	}
+	return c
+}
