@@ -92,6 +92,14 @@ func (g *Guard) Replace(tokens []Token) (changed bool, revoked int) {
 	return changed, revoked
 }
 
+// Tokens returns the tokens in force.
+func (g *Guard) Tokens() (tokens []Token) {
+	for _, e := range *g.tokens.Load() {
+		tokens = append(tokens, e.Token)
+	}
+	return tokens
+}
+
 // Refused is the error for a failed authentication.
 type Refused struct {
 	// Wait is how long the address is blocked for too many guesses. If it is 0, the token is

@@ -24,6 +24,8 @@ type parsedFiles struct {
 	issuer    string
 	peerCAs   *x509.CertPool // nil means the system's CAs
 	clientCAs *x509.CertPool // nil if clients need no certificate
+
+	clientCAList []*x509.Certificate // the contents of clientCAs
 }
 
 // parse validates the files. It accepts an expired certificate: some clients may still accept it,
@@ -40,7 +42,7 @@ func (f *Files) parse(c *fileContents) (m *parsedFiles, err error) {
 			return nil, &FileError{ClientCA, err}
 		}
 	}
-	m = &parsedFiles{peerCAs: newCertPool(peerCAs), clientCAs: newCertPool(clientCAs)}
+	m = &parsedFiles{peerCAs: newCertPool(peerCAs), clientCAs: newCertPool(clientCAs), clientCAList: clientCAs}
 	if f.Cert == "" {
 		return m, nil
 	}

@@ -79,6 +79,9 @@ func newTLSConfigs(m *parsedFiles) *tlsConfigs {
 // RequiresClientCert reports whether clients need a certificate.
 func (r *Reloader) RequiresClientCert() bool { return r.files.ClientCA != "" }
 
+// ClientCAs returns the CAs that now verify clients. The caller must not modify them.
+func (r *Reloader) ClientCAs() []*x509.Certificate { return r.current.Load().clientCAList }
+
 // Native returns the TLS configuration of the native port. Each handshake uses the certificates
 // that are current at that time.
 func (r *Reloader) Native() *tls.Config {
@@ -148,8 +151,9 @@ func (r *Reloader) loadLocked() (read fileContents, changed bool, err error) {
 // updates them by swapping a symlink, which may leave times and sizes unchanged.
 const pollInterval = 5 * time.Second
 
-// Run reloads changed files and warns of expiry until ctx is done.
-func (r *Reloader) Run(ctx context.Context) {
+// Run reloads changed files and warns of expiry until ctx is done. It calls onReload after each
+// of its reloads.
+func (r *Reloader) Run(ctx context.Context, onReload func()) {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	for {
@@ -158,7 +162,9 @@ func (r *Reloader) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			r.poll()
+			if r.poll() {
+				onReload()
+			}
 		}
 	}
 }
@@ -166,7 +172,7 @@ func (r *Reloader) Run(ctx context.Context) {
 // poll reloads the files if they have changed. A certificate and key that are written one after the
 // other mismatch for a moment, so an error is logged only if the same contents fail twice in a row,
 // and then only once.
-func (r *Reloader) poll() {
+func (r *Reloader) poll() (changed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	read, changed, err := r.loadLocked()
@@ -181,6 +187,7 @@ func (r *Reloader) poll() {
 		r.log.Error("the certificate files can't be used: keeping the previous certificates", "event", "certificate", "err", err)
 	}
 	r.updateWarningLocked() // also without a change, because validity depends on the time
+	return changed
 }
 
 const (

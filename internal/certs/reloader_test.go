@@ -10,10 +10,12 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -131,7 +133,7 @@ func runReloader(t *testing.T, files certs.Files) (*certs.Reloader, *logBuffer) 
 	k := mustOpen(t, files, l)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
-	go func() { k.Run(ctx); close(done) }()
+	go func() { k.Run(ctx, func() { fmt.Fprintln(l, "onReload") }); close(done) }()
 	t.Cleanup(func() { cancel(); <-done })
 	return k, l
 }
@@ -171,7 +173,7 @@ func TestChangedFilesAreReloaded(t *testing.T) {
 		ca.Issue(t, certstest.Valid, "n1") // time has passed, so the new certificate expires later
 		waitForPoll()
 		second := k.Expires()
-		if !second.After(first) || !servedExpiry(t, k.Native()).Equal(second) || !servedExpiry(t, k.HTTP()).Equal(second) || l.count("certificates reloaded") != 1 {
+		if !second.After(first) || !servedExpiry(t, k.Native()).Equal(second) || !servedExpiry(t, k.HTTP()).Equal(second) || !regexp.MustCompile(`^.*certificates reloaded.*\nonReload\n$`).MatchString(l.take()) {
 			t.Errorf("after a renewal: one until %v is served, the first was until %v", second, first)
 		}
 

@@ -73,6 +73,7 @@ func (d *Daemon) reload() {
 	changed := d.reloadAuth(fresh)
 	secretsChanged := d.links != nil && len(fresh.ClusterSecret) > 0 && d.replaceSecrets(fresh.ClusterSecret.Reveal())
 	certificatesChanged := d.reloadCertificates()
+	d.publishAuthDigests()
 	d.rootLogger.SetLevel(string(fresh.LogLevel))
 	d.log.Info("reloaded", "event", "reload", "auth_token_changed", changed, "cluster_secret_changed", secretsChanged,
 		"certificates_changed", certificatesChanged, "log_level", string(fresh.LogLevel))
