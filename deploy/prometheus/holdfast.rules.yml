@@ -3,9 +3,9 @@
 groups:
   - name: holdfast-service
     rules:
-      # Where no node answers to Prometheus at all there is no role to count either.
+      # Where no node answers to Prometheus at all there is no role to count either. Older nodes lack holdfast_serving.
       - alert: HoldfastNoActive
-        expr: (sum by (job) (holdfast_role{role="active"}) or 0 * sum by (job) (up{job=~"holdfast.*"})) == 0
+        expr: (sum by (job) (holdfast_serving or ignoring (role) holdfast_role{role="active"}) or 0 * sum by (job) (up{job=~"holdfast.*"})) == 0
         for: 30s
         labels:
           severity: critical
@@ -13,7 +13,7 @@ groups:
           summary: No node of {{ $labels.job }} is active, so no lock can be taken or released.
 
       - alert: HoldfastTwoActives
-        expr: sum by (job) (holdfast_role{role="active"}) > 1
+        expr: sum by (job) (holdfast_serving or ignoring (role) holdfast_role{role="active"}) > 1
         for: 30s
         labels:
           severity: critical
@@ -64,13 +64,16 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} does not answer: the cluster has one node less to fall back on.'
 
+      # Older nodes lack holdfast_ready.
       - alert: HoldfastNodeNotReady
-        expr: holdfast_role{role="joining"} == 1
+        expr: |
+          (holdfast_ready == 0 unless ignoring (role) holdfast_role{role="stopping"} == 1)
+            or ignoring (role) holdfast_role{role="joining"} == 1
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} is not in sync with the active node.'
+          summary: '{{ $labels.instance }} is not ready: it is out of sync, or other nodes refuse it.'
 
       - alert: HoldfastActiveChangesOften
         expr: sum by (job) (changes(holdfast_role{role="active"}[30m])) > 6
@@ -94,6 +97,15 @@ groups:
           severity: warning
         annotations:
           summary: Peers may refuse the certificate of {{ $labels.instance }}, or its files can't be used.
+
+      # Every rotation of auth tokens passes through this state.
+      - alert: HoldfastAuthDiffers
+        expr: max by (job) (holdfast_auth_differs) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The nodes of {{ $labels.job }} disagree about who may connect. "holdfast status" names them.
 
   - name: holdfast-replication
     rules:
@@ -192,8 +204,9 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} refuses requests or connections: the limit "{{ $labels.limit }}" is reached.'
 
+      # The counter also shows a failed compaction, and a failure between two scrapes.
       - alert: HoldfastJournalFailing
-        expr: increase(holdfast_journal_failures_total[5m]) > 0
+        expr: holdfast_journal_failing == 1 or increase(holdfast_journal_failures_total[5m]) > 0
         labels:
           severity: critical
         annotations:

@@ -298,3 +298,51 @@ tests:
           - exp_labels: {severity: warning, job: holdfast, instance: n2}
             exp_annotations:
               summary: The certificate of n2, or a CA in its chain, expires in 5d 0h 0m 0s.
+
+  - name: a journal hangs for half an hour, and counts one failure
+    interval: 1m
+    input_series:
+      - series: holdfast_journal_failures_total{job="holdfast", instance="n1"}
+        values: 0x4 1x55
+      - series: holdfast_journal_failing{job="holdfast", instance="n1"}
+        values: 0x4 1x29 0x25
+    alert_rule_test:
+      - alertname: HoldfastJournalFailing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: holdfast, instance: n1}
+            exp_annotations:
+              summary: n1 cannot write its journal.
+      - {alertname: HoldfastJournalFailing, eval_time: 36m}
+
+  - name: a rotation of auth tokens, and later one that is left unfinished
+    interval: 1m
+    input_series:
+      - series: holdfast_auth_differs{job="holdfast", instance="n1"}
+        values: 1x9 0x9 1x40
+    alert_rule_test:
+      - {alertname: HoldfastAuthDiffers, eval_time: 9m}
+      - alertname: HoldfastAuthDiffers
+        eval_time: 55m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: holdfast}
+            exp_annotations:
+              summary: The nodes of holdfast disagree about who may connect. "holdfast status" names them.
+
+  - name: the active node drains, beside a standby that is out of sync
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_role{job="holdfast", instance="n1", role="active"}', values: 1 0x9}
+      - {series: 'holdfast_role{job="holdfast", instance="n1", role="stopping"}', values: 0 1x9}
+      - {series: 'holdfast_serving{job="holdfast", instance="n1"}', values: 1x10}
+      - {series: 'holdfast_ready{job="holdfast", instance="n1"}', values: 1 0x9}
+      - {series: 'holdfast_ready{job="holdfast", instance="n2"}', values: 0x10}
+    alert_rule_test:
+      - {alertname: HoldfastTwoActives, eval_time: 45s}
+      - {alertname: HoldfastNoActive, eval_time: 5m}
+      - alertname: HoldfastNodeNotReady
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: holdfast, instance: n2}
+            exp_annotations:
+              summary: 'n2 is not ready: it is out of sync, or other nodes refuse it.'

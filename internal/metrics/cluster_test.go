@@ -51,7 +51,7 @@ func newNodePair(t *testing.T) *nodePair {
 		p.nodes[i] = newTestNode(t, func(c *node.Config) {
 			m := replica.DefaultConfig()
 			m.Names, m.Rank, m.FailbackDelay = []string{"n1", "n2"}, replica.Rank(i), time.Hour
-			c.Cluster = &node.Cluster{Machine: m}
+			c.Name, c.Cluster = m.Names[i], &node.Cluster{Machine: m}
 		})
 		p.nodes[i].Connect(p.links[i])
 	}

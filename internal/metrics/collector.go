@@ -105,6 +105,8 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	out.emitRaft(f)
 	out.emitPeers(c.node.Members())
 	out.emitJournal(c.journal)
+	_, cluster := c.node.Observe()
+	out.emitHealth(cluster)
 	if c.certificate != nil {
 		cert := c.certificate()
 		out.gauge(certExpiryDesc, float64(cert.Expires.Unix()))
