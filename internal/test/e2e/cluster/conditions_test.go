@@ -74,6 +74,25 @@ func TestAuthDifferenceIsAWarning(t *testing.T) {
 	}
 }
 
+func TestAuthDigestFollowsAnAutomaticReload(t *testing.T) {
+	harness.FullTier(t)
+	t.Parallel()
+	s := newCluster(t, 2, "HOLDFAST_AUTO_RELOAD=true")
+	s.httpClient.Transport = authRoundTripper{s.httpClient.Transport, "the-first-token"}
+	var file string
+	for _, n := range s.nodes {
+		file = filepath.Join(t.TempDir(), "token")
+		n.setEnv("HOLDFAST_AUTH_TOKEN_FILE", file)
+		n.reloadWith(file, "the-first-token")
+	}
+	s.startStoppedNodes()
+	s.nodes[0].awaitBody("/metrics", "\nholdfast_auth_differs 0\n")
+	if err := os.WriteFile(file, []byte("the-second-token"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.nodes[0].awaitBody("/metrics", "\nholdfast_auth_differs 1\n")
+}
+
 // Beside a refused node, only the side with a majority is ready, although both grant locks.
 func TestReadinessBesideARefusedNode(t *testing.T) {
 	t.Parallel()
