@@ -533,7 +533,7 @@ func TestDurationStringOmitsZeroUnits(t *testing.T) {
 
 func TestLocalURL(t *testing.T) {
 	for addr, want := range map[httpAddr]string{
-		":7621": "127.0.0.1:7621", "0.0.0.0:7621": "127.0.0.1:7621", "[::]:7621": "[::1]:7621",
+		":7621": "127.0.0.1:7621", "0.0.0.0:7621": "127.0.0.1:7621", "[::]:7621": "127.0.0.1:7621",
 		"10.0.0.1:80": "10.0.0.1:80", "node.example:7621": "node.example:7621", "[::ffff:0.0.0.0]:1": "127.0.0.1:1",
 	} {
 		if got := (&Config{HTTPAddr: addr}).LocalURL(); got != "http://"+want {

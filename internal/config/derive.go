@@ -86,11 +86,8 @@ func (c *Config) DashboardURL() string {
 // LocalURL returns the URL at which a process on the same machine reaches the HTTP port.
 func (c *Config) LocalURL() string {
 	host, port := splitAddr(c.HTTPAddr)
-	switch ip, err := netip.ParseAddr(host); {
-	case host == "" || (err == nil && ip.Unmap() == netip.IPv4Unspecified()):
-		host = "127.0.0.1"
-	case err == nil && ip == netip.IPv6Unspecified():
-		host = "::1"
+	if ip, err := netip.ParseAddr(host); host == "" || (err == nil && ip.Unmap().IsUnspecified()) {
+		host = "127.0.0.1" // a listener on [::] accepts IPv4 too, and many containers lack ::1
 	}
 	return c.scheme() + "://" + net.JoinHostPort(host, strconv.Itoa(port))
 }
