@@ -40,7 +40,7 @@ func allowedHeaders(r *http.Request) string {
 }
 
 func (s *Server) allowsCORS(r *http.Request) bool {
-	return s.originCheck.trusted[r.Header.Get("Origin")] && (strings.HasPrefix(r.URL.Path, "/v1/") || rootPaths[r.URL.Path])
+	return s.originCheck.trusted[r.Header.Get("Origin")] && (strings.HasPrefix(r.URL.Path, "/v1/") || isRootPath(r.URL.Path))
 }
 
 func (s *Server) setCORSHeaders(h http.Header, r *http.Request) {

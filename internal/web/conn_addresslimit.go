@@ -54,7 +54,7 @@ func (s *Server) limitClientAddress(next http.Handler) http.Handler {
 		if ok && c.exceededLimit != 0 && isForExistingClaim(r) {
 			c.slot.release() // or later connections could evict it from the peer reserve; the standby's own limit applies
 		}
-		if !ok || s.cfg.AdmitAddress == nil {
+		if !ok || s.cfg.AdmitAddress == nil || (c.exceededLimit != 0 && s.isProbe(r)) {
 			next.ServeHTTP(w, r)
 			return
 		}
@@ -110,5 +110,6 @@ func (c *trackedConn) mayBypassLimit(r *http.Request) bool {
 // refuseConn responds that a connection limit is reached, and closes the connection.
 func (s *Server) refuseConn(w http.ResponseWriter, r *http.Request, remote string, reached node.Limit) {
 	s.logConnLimit(remote, reached)
+	setSecureHeaders(w.Header())
 	reply.Send(w, r, connLimitResponse(reached).With("Connection", "close"))
 }

@@ -253,3 +253,36 @@ func TestBurstOfForwardedExtensionsAtTheConnectionLimit(t *testing.T) {
 		}
 	})
 }
+
+// A full node is still alive and serving. A probe takes no slot, and its connection serves nothing else.
+func TestProbesPassAtTheConnectionLimits(t *testing.T) {
+	full := func() (func(), node.Limit) { return nil, node.LimitConnections }
+	for name, adjust := range map[string]func(*Config){
+		"cluster, all connections": func(cfg *Config) { cfg.Admit = full },
+		"cluster, one address":     func(*Config) {},
+		"alone, all connections":   func(cfg *Config) { cfg.Admit, cfg.Replica = full, nil },
+		"alone, one address":       func(cfg *Config) { cfg.Replica = nil },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newLimitedServer(t, func(cfg *Config) { cfg.BasePath = "/locks"; adjust(cfg) })
+				for range 3 * peerReserveSize {
+					p.dialFrom(relayAddr)
+				}
+				if n := p.reserveLen(); n != peerReserveSize {
+					t.Errorf("%d connections beyond the limit", n)
+				}
+				for request, want := range map[string]string{
+					"GET /livez": "200 ", "GET /locks/livez": "200 ", "GET /readyz": "200 ", "GET /healthz/": "200 ", "GET /active": "200 ",
+					"GET /metrics": connLimitPrefix, "GET /locks/v1/node": connLimitPrefix, "POST /locks/v1/acquire?key=k": connLimitPrefix,
+					"POST /livez": connLimitPrefix,
+				} {
+					c := p.dialFrom(relayAddr)
+					fmt.Fprintf(c, "%s HTTP/1.1\r\nHost: localhost\r\n\r\n", request)
+					p.wantResponse(c, want)
+					p.wantResponse(c, "EOF")
+				}
+			})
+		})
+	}
+}

@@ -1,12 +1,8 @@
 package web
 
 import (
-	"bytes"
-	"fmt"
 	"io"
 	"net"
-	"net/http"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -22,7 +18,7 @@ type limitListener struct {
 	server *Server
 }
 
-// connLimitResponse is the response to any request on a connection that exceeds a connection limit.
+// connLimitResponse is the response to a client's request on a connection that exceeds a connection limit.
 func connLimitResponse(reached node.Limit) *reply.Response {
 	of := ""
 	if reached == node.LimitAddressConnections {
@@ -32,53 +28,22 @@ func connLimitResponse(reached node.Limit) *reply.Response {
 		reply.Extensions{Setting: reached.Setting()})
 }
 
-// rawConnLimitResponse is connLimitResponse as raw HTTP, to be written without reading a request.
-func rawConnLimitResponse(reached node.Limit) []byte {
-	text := append(reply.JSON(connLimitResponse(reached).Body), '\n')
-	h := http.Header{
-		"Retry-After": {"1"}, "Connection": {"close"}, "Content-Type": {"application/problem+json"}, "Content-Length": {strconv.Itoa(len(text))},
-	}
-	setSecureHeaders(h)
-	var b bytes.Buffer
-	b.WriteString("HTTP/1.1 503 Service Unavailable\r\n")
-	h.Write(&b)
-	fmt.Fprintf(&b, "\r\n%s", text)
-	return b.Bytes()
-}
-
-// Accept returns the next connection that is within the limits or goes into the peer reserve. It
-// rejects the others.
+// Accept returns the next connection. One that exceeds a limit goes into the peer reserve.
 func (l *limitListener) Accept() (net.Conn, error) {
-	for {
-		nc, err := l.Listener.Accept()
-		if err != nil || l.server.cfg.Admit == nil {
-			return nc, err
-		}
-		c := &trackedConn{
-			Conn: nc, stream: socket.Wrap(nc, nc),
-			limiter: &l.server.pipelineLimiter, wrongPortResponse: l.server.wrongPortResponse, usesTLS: l.server.cfg.TLS != nil,
-		}
-		reached := l.server.admitConn(c)
-		if reached == 0 {
-			c.turnstile.Store(l.server.turnstile)
-			l.server.meterHeaders(c)
-			return c, nil
-		}
-		if l.server.cfg.Replica != nil {
-			return l.server.admitToReserve(nc, reached), nil
-		}
-		l.server.logConnLimit(nc.RemoteAddr().String(), reached)
-		if l.server.cfg.TLS != nil { // a TLS client could not read a plaintext response
-			nc.Close()
-			continue
-		}
-		// The write fits a new socket's send buffer and should not block. The deadline is a
-		// safeguard.
-		nc.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))
-		nc.Write(rawConnLimitResponse(reached))
-		closeWrite(nc)
-		nc.Close()
+	nc, err := l.Listener.Accept()
+	if err != nil || l.server.cfg.Admit == nil {
+		return nc, err
 	}
+	c := &trackedConn{
+		Conn: nc, stream: socket.Wrap(nc, nc),
+		limiter: &l.server.pipelineLimiter, wrongPortResponse: l.server.wrongPortResponse, usesTLS: l.server.cfg.TLS != nil,
+	}
+	if reached := l.server.admitConn(c); reached != 0 {
+		return l.server.admitToReserve(nc, reached), nil
+	}
+	c.turnstile.Store(l.server.turnstile)
+	l.server.meterHeaders(c)
+	return c, nil
 }
 
 func (s *Server) logConnLimit(remote string, reached node.Limit) {
@@ -93,7 +58,7 @@ func (s *Server) logConnLimit(remote string, reached node.Limit) {
 type trackedConn struct {
 	net.Conn
 	stream        io.ReadWriter // Conn, with cheaper system calls
-	exceededLimit node.Limit    // if not 0, it was put in the peer reserve, and serves only a peer
+	exceededLimit node.Limit    // if not 0, it was put in the peer reserve, and serves only a peer or a probe
 
 	limiter            *pipelineLimiter // shared by the server; nil in the peer reserve, which serves one request
 	responsesSinceRead atomic.Int32

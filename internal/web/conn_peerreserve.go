@@ -30,9 +30,9 @@ func (s *Server) admitToReserve(nc net.Conn, reached node.Limit) *trackedConn {
 	return c
 }
 
-// peerReserve holds connections that exceed a limit but may come from a peer. When it
-// is full, the oldest is closed. A peer needs its slot only until its first request is read, so
-// idle clients cannot lock it out.
+// peerReserve holds connections that exceed a limit but may come from a peer or a health probe.
+// When it is full, the oldest is closed. A peer needs its slot only until its first request is read,
+// so idle clients cannot lock it out.
 type peerReserve struct {
 	mu    sync.Mutex // guards conns
 	conns []*trackedConn

@@ -10,30 +10,29 @@ import (
 )
 
 // Peer connections are exempt from the connection limits: the peer list bounds their number, and a
-// node that is full of clients must stay in its cluster. In a cluster, a connection that
-// exceeds a limit therefore goes into a small reserve, where it can become a peer link but gets a
-// 503 for any other request. An established peer link holds no slot. A forwarded request is judged by
-// its client's address instead: a standby's connections need not come from the address of its link.
+// node that is full of clients must stay in its cluster. It must also pass its health probes, or it
+// would be restarted. A connection that exceeds a limit therefore goes into a small reserve, where it
+// can become a peer link or send one probe, but gets a 503 for any other request. An established peer
+// link holds no slot. A forwarded request is judged by its client's address instead: a standby's
+// connections need not come from the address of its link.
 
 // routePeers is middleware that passes peer requests to Config.Replica and Config.PeerHistory
 // before the Host, Origin and auth checks, because peers authenticate themselves. The server's
 // timeouts do not apply once the connection is hijacked.
 func (s *Server) routePeers(next http.Handler) http.Handler {
-	if s.cfg.Replica == nil {
-		return next
-	}
+	clustered := s.cfg.Replica != nil
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c, _ := r.Context().Value(connContextKey{}).(*trackedConn)
 		switch {
-		case r.URL.Path == s.cfg.ReplicaPath:
+		case clustered && r.URL.Path == s.cfg.ReplicaPath:
 			defer fatal.OnPanic() // the handler calls into the node and takes its mutex
 			s.cfg.Replica.ServeHTTP(&peerResponseWriter{w, c}, r)
-		case c != nil && c.exceededLimit != 0 && c.mayBypassLimit(r):
+		case c != nil && c.exceededLimit != 0 && (s.isProbe(r) || (clustered && c.mayBypassLimit(r))):
 			w.Header().Set("Connection", "close")
-			next.ServeHTTP(w, r) // which verifies the header
+			next.ServeHTTP(w, r) // which verifies the header of a forwarded request
 		case c != nil && c.exceededLimit != 0:
 			s.refuseConn(w, r, r.RemoteAddr, c.exceededLimit)
-		case s.cfg.PeerHistory != nil && r.URL.Path == s.cfg.PeerHistoryPath:
+		case clustered && s.cfg.PeerHistory != nil && r.URL.Path == s.cfg.PeerHistoryPath:
 			s.cfg.PeerHistory.ServeHTTP(w, r)
 		default:
 			next.ServeHTTP(w, r)

@@ -10,8 +10,19 @@ import (
 	"holdfast/internal/web/reply"
 )
 
-// rootPaths are the health and metrics paths, which are also served outside the base path.
-var rootPaths = map[string]bool{"/livez": true, "/readyz": true, "/healthz": true, "/active": true, "/standby": true, "/metrics": true}
+var healthPaths = map[string]bool{"/livez": true, "/readyz": true, "/healthz": true, "/active": true, "/standby": true}
+
+// isRootPath reports whether path is also served outside the base path.
+func isRootPath(path string) bool { return healthPaths[path] || path == "/metrics" }
+
+// isProbe reports whether r is a health probe. Its path need not be normalized.
+func (s *Server) isProbe(r *http.Request) bool {
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		return false
+	}
+	path := strings.TrimSuffix(r.URL.Path, "/")
+	return healthPaths[path] || healthPaths[strings.TrimPrefix(path, s.cfg.BasePath)]
+}
 
 // normalizePath removes the base path and a trailing slash, so that no handler sees either.
 func (s *Server) normalizePath(next http.Handler) http.Handler {
@@ -24,7 +35,7 @@ func (s *Server) normalizePath(next http.Handler) http.Handler {
 		switch {
 		case len(r.Header[forwardedHeader]) > 0: // the forwarding node has already normalized and signed the path
 			path = r.URL.Path
-		case base == "" || rootPaths[path]:
+		case base == "" || isRootPath(path):
 		case strings.HasPrefix(path+"/", base+"/"):
 			path = path[len(base):]
 		default:
