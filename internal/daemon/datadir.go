@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"sync/atomic"
 
 	"holdfast/internal/journal"
 	"holdfast/internal/quorum"
@@ -40,6 +41,9 @@ type DataDir interface {
 	// SaveRaft makes a write to the Raft log durable. Only one goroutine calls it.
 	SaveRaft(write *quorum.Persist) error
 
+	// CheckRaftLog returns an error if the open Raft log has been deleted.
+	CheckRaftLog() error
+
 	// MarkRaftLogIncomplete makes later calls of OpenRaftLog fail.
 	MarkRaftLogIncomplete() error
 
@@ -51,7 +55,7 @@ type osDataDir struct {
 	path              string
 	mark              *tokenmark.Dir // also locks the directory
 	raftLog           *store.Store   // nil until OpenRaftLog
-	memberFileWritten bool           // memberFile is durable
+	memberFileWritten atomic.Bool    // memberFile is durable
 }
 
 func openOSDataDir(path string) (DataDir, uint64, error) {

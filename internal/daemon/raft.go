@@ -1,6 +1,9 @@
 package daemon
 
 import (
+	"context"
+	"time"
+
 	"holdfast/internal/journal"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
@@ -56,6 +59,24 @@ func (d *Daemon) saveRaft(write *quorum.Persist) error {
 		d.log.Info("migrated to Raft mode: the journal was renamed to journal.old", "event", "journal")
 	}
 	return err
+}
+
+// raftLogCheckInterval is how often the node checks that its Raft log has not been deleted.
+const raftLogCheckInterval = time.Second
+
+// watchRaftLog returns an error once the Raft log has been deleted, or nil when ctx ends. Writes to a
+// deleted log succeed, but are not durable.
+func (d *Daemon) watchRaftLog(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(raftLogCheckInterval):
+		}
+		if err := d.dataDir.CheckRaftLog(); err != nil {
+			return err
+		}
+	}
 }
 
 // clockAdjustedJournal replays a journal with its timestamps converted to the Raft log's clock.

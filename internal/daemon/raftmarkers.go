@@ -35,12 +35,22 @@ func hasLog(stored *quorum.Stored) bool { return stored.Snapshot != nil || len(s
 // ensureMemberFile creates memberFile once the node has a log. A stored identity alone does not
 // count, because nodes that crash while forming their first cluster must be able to finish.
 func (d *osDataDir) ensureMemberFile(hasLog bool) error {
-	if d.memberFileWritten || !hasLog {
+	if d.memberFileWritten.Load() || !hasLog {
 		return nil
 	}
 	err := createSynced(d.path, memberFile)
-	d.memberFileWritten = err == nil
+	d.memberFileWritten.Store(err == nil)
 	return err
+}
+
+// CheckRaftLog also restores memberFile, which may have been deleted with the log. Without it, nodes
+// that all lose their logs would restart as a new cluster while their leases still run.
+func (d *osDataDir) CheckRaftLog() error {
+	if !d.memberFileWritten.Load() || !store.IsDeleted(d.path) {
+		return nil
+	}
+	deleted := fmt.Errorf("%s was deleted", store.Dir(d.path))
+	return errors.Join(deleted, os.MkdirAll(d.path, 0o700), createSynced(d.path, memberFile))
 }
 
 func (d *osDataDir) MarkRaftLogIncomplete() error {

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -19,6 +20,7 @@ type FileSystem interface {
 	Create(name string) (File, error)
 	Rename(from, to string) error // durable when it returns
 	Remove(name string) error
+	Verify(name string, f File) error // fails if name no longer refers to f
 }
 
 // osDir implements FileSystem with a real directory.
@@ -33,6 +35,22 @@ func (d osDir) Create(name string) (File, error) {
 }
 
 func (d osDir) Remove(name string) error { return os.Remove(d.path(name)) }
+
+// Verify ignores other errors than a missing file, because f may still be writable.
+func (d osDir) Verify(name string, f File) error {
+	named, err := os.Stat(d.path(name))
+	if errors.Is(err, os.ErrNotExist) {
+		if _, err := os.Stat(string(d)); errors.Is(err, os.ErrNotExist) {
+			return fmt.Errorf("the data directory %s was deleted", d)
+		}
+		return fmt.Errorf("%s was deleted", d.path(name))
+	}
+	open, openErr := f.(*os.File).Stat()
+	if err == nil && openErr == nil && !os.SameFile(named, open) {
+		return fmt.Errorf("%s was replaced", d.path(name))
+	}
+	return nil
+}
 
 func (d osDir) Rename(from, to string) error {
 	if err := os.Rename(d.path(from), d.path(to)); err != nil {

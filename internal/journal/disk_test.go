@@ -6,8 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // Nothing is reported durable until the directory has been fsynced with the new file under its final name.
@@ -72,5 +75,50 @@ func TestSetAside(t *testing.T) {
 	found, err := SetAside(dir)
 	if text, _ := os.ReadFile(old); !found || err != nil || string(text) != "locks" {
 		t.Errorf("with a journal: %v, %v, and %s has %q", found, err, oldJournalName, text)
+	}
+}
+
+// A journal that has lost its name counts as a failed write, even while nothing is appended.
+func TestDeletedJournalIsWrittenAgain(t *testing.T) {
+	for name, remove := range map[string]func(dir, path string) error{
+		"deleted": func(_, path string) error { return os.Remove(path) },
+		"replaced": func(_, path string) error {
+			return errors.Join(os.Rename(path, path+".1"), os.WriteFile(path, nil, 0o600))
+		},
+		"deleted directory": func(dir, _ string) error { return os.RemoveAll(dir) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			synctest.Test(t, func(t *testing.T) {
+				o := newFakeOwner(mustOpen(t, osDir(dir)))
+				stop, ended := startRun(t, o.log, o)
+				defer func() { stop(); <-ended }()
+				o.set(1, 7)
+				time.Sleep(time.Minute)
+				synctest.Wait()
+				if _, failures := o.reports(); len(failures) != 0 {
+					t.Fatalf("an intact journal: %v", failures)
+				}
+				if err := remove(dir, filepath.Join(dir, journalName)); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(5 * time.Second)
+				synctest.Wait()
+				if name == "deleted directory" {
+					if _, failures := o.reports(); len(failures) != 1 || !strings.Contains(failures[0].Error(), "the data directory "+dir+" was deleted") {
+						t.Fatalf("reported %v", failures)
+					}
+					os.Mkdir(dir, 0o700)
+					time.Sleep(2 * retryDelay)
+					synctest.Wait()
+				}
+				if _, failures := o.reports(); len(failures) != 2 || failures[0] == nil || failures[1] != nil {
+					t.Errorf("reported %v, want a failure and its end", failures)
+				}
+				if state, _ := replayState(t, mustOpen(t, osDir(dir))); state[1] != 7 {
+					t.Errorf("the new journal has %v", state)
+				}
+			})
+		})
 	}
 }

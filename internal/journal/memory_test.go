@@ -18,6 +18,7 @@ type memoryFS struct {
 	beforeSync   func() error // if set, can fail or delay each fsync
 	afterRename  func() error // if set, supplies the result of each completed rename
 	beforeCreate func() error // if set, can fail each Create
+	beforeVerify func() error // if set, supplies the result of each Verify
 }
 
 type memoryFile struct {
@@ -76,6 +77,13 @@ func (m *memoryFS) Remove(name string) error {
 		return fs.ErrNotExist
 	}
 	m.deleteFile(name)
+	return nil
+}
+
+func (m *memoryFS) Verify(string, File) error {
+	if m.beforeVerify != nil {
+		return m.beforeVerify()
+	}
 	return nil
 }
 

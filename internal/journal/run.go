@@ -26,6 +26,9 @@ const (
 	// defaultStallTimeout is how long a write may block before the disk counts as failing.
 	defaultStallTimeout = 5 * time.Second
 
+	// verifyInterval is how often the writer checks that its file has not been deleted.
+	verifyInterval = time.Second
+
 	// retryDelay is the wait after a disk error before a new file is tried.
 	retryDelay = time.Second
 
@@ -52,9 +55,9 @@ func (l *Log) Run(ctx context.Context, o Owner) {
 	}
 }
 
-// waitForWork blocks until entries are pending, a retry is due or ctx ends.
+// waitForWork blocks until entries are pending, a retry or a check is due, or ctx ends.
 func (w *writer) waitForWork(ctx context.Context) {
-	pause := time.Hour
+	pause := verifyInterval
 	switch {
 	case w.currentFile != nil:
 	case w.failure != nil:

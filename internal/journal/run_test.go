@@ -82,37 +82,30 @@ func TestStalledDisk(t *testing.T) {
 	})
 }
 
-// A compaction that hangs outside a write keeps entries from the disk too.
-func TestStalledCompaction(t *testing.T) {
-	for _, call := range []string{"create", "rename"} {
-		synctest.Test(t, func(t *testing.T) {
-			m := newMemoryFS()
-			l := mustOpen(t, m)
-			o := newFakeOwner(l)
-			stop, ended := startRun(t, l, o)
-			hangs, resume := false, make(chan struct{})
-			hang := func() error {
-				hangs = true
-				<-resume
-				return nil
-			}
-			if call == "create" {
-				m.beforeCreate = hang
-			} else {
-				m.afterRename = hang
-			}
-			for i := 0; !hangs; i++ { // until a compaction starts
-				o.set(1, i)
+// Any other call can hang too, and blocks the writes behind it.
+func TestStalledDirectory(t *testing.T) {
+	for name, hook := range map[string]func(*memoryFS) *func() error{
+		"create": func(m *memoryFS) *func() error { return &m.beforeCreate },
+		"rename": func(m *memoryFS) *func() error { return &m.afterRename },
+		"verify": func(m *memoryFS) *func() error { return &m.beforeVerify },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := newMemoryFS()
+				resume := make(chan struct{})
+				*hook(m) = func() error { <-resume; return nil }
+				o := newFakeOwner(mustOpen(t, m))
+				stop, ended := startRun(t, o.log, o)
+				time.Sleep(2 * defaultStallTimeout)
+				_, during := o.reports()
+				close(resume)
 				synctest.Wait()
-			}
-			time.Sleep(defaultStallTimeout + time.Second)
-			close(resume)
-			synctest.Wait()
-			if _, failures := o.reports(); len(failures) != 2 || failures[0] == nil || failures[1] != nil {
-				t.Errorf("%s: trouble %v, want one that is over", call, failures)
-			}
-			stop()
-			<-ended
+				if _, after := o.reports(); len(during) != 1 || during[0] == nil || len(after) != 2 || after[1] != nil {
+					t.Errorf("reported %v, and then %v", during, after)
+				}
+				stop()
+				<-ended
+			})
 		})
 	}
 }

@@ -15,6 +15,7 @@ type writer struct {
 	nextFile     *outputFile // the file being written to replace it; nil if none
 	retryAt      time.Time
 	lastWriteAt  time.Time // time of the last write to currentFile
+	verifiedAt   time.Time // when currentFile was last found under its name
 	failure      error     // why currentFile is nil, if it failed
 	lastLoggedAt time.Time // when an error was last logged
 }
@@ -27,6 +28,7 @@ const syncStepBytes = 1 << 20
 // progress.
 func (w *writer) step() bool {
 	w.flushCurrent()
+	w.verifyCurrent()
 	if w.nextFile == nil && !w.startNext() {
 		return false
 	}
@@ -59,6 +61,20 @@ func (w *writer) flushCurrent() {
 		return
 	}
 	w.owner.OnDurable(b.position)
+}
+
+// verifyCurrent treats a deleted file as a failed write. Writes to it succeed, but no restart would find them.
+func (w *writer) verifyCurrent() {
+	if w.currentFile == nil || time.Since(w.verifiedAt) < verifyInterval {
+		return
+	}
+	w.verifiedAt = time.Now()
+	endWatch := w.watchForStall()
+	err := w.cfg.Disk.Verify(journalName, w.currentFile.file)
+	endWatch()
+	if err != nil {
+		w.abandonCurrent(err)
+	}
 }
 
 // abandonCurrent stops writing to the current file after an error. The file stays on disk until a

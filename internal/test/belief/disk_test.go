@@ -55,6 +55,8 @@ func (d dataDir) SaveRaft(write *quorum.Persist) error { return d.fsync(func() {
 func (d dataDir) SetJournalAside() (bool, error)       { return false, nil } // the settings never change
 func (d dataDir) RefuseRaftLog() error                 { return nil }
 func (d dataDir) MarkRaftLogIncomplete() error         { return nil } // the node exits, which fails the history
+func (d dataDir) CheckRaftLog() error                  { return nil } // nothing is deleted
+func (d dataDir) Verify(string, journal.File) error    { return nil }
 func (d dataDir) Close() error                         { return nil }
 
 func (d dataDir) StoreClusterID(record []byte) error {

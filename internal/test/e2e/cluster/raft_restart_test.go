@@ -50,6 +50,25 @@ func TestRaftFormsNoNewClusterOverLiveLeases(t *testing.T) {
 	}
 }
 
+// A clean-up job deletes the data directories of running nodes.
+func TestRaftNodeStopsWhenItsLogIsDeleted(t *testing.T) {
+	t.Parallel()
+	s, leader := startRaft(t, 3)
+	leader.acquireTimedLock("k")
+	for _, n := range s.nodes {
+		if err := os.Rename(n.dataDir(), filepath.Join(t.TempDir(), "trash")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, n := range s.nodes {
+		n.expectFailure("raft was deleted")
+	}
+	for _, n := range s.nodes { // as a supervisor would
+		n.start()
+		n.awaitLog("this node has lost its Raft log")
+	}
+}
+
 func TestRaftRemembersAnIncompleteLog(t *testing.T) {
 	t.Parallel()
 	s, leader := startRaft(t, 3)
