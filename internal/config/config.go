@@ -151,7 +151,7 @@ type Config struct {
 
 	AuditPrefixes list[keyPrefix] `split_words:"true" form:"list of key prefixes, or *" desc:"Key prefixes to write to the audit log"`
 
-	// For leader elections. Their keys are left out of holdfast_longest_wait_seconds and the dashboard's "Longest wait" and "May need attention". Set it on every node.
+	// For leader elections. Their keys are left out of holdfast_longest_wait_seconds and the dashboard's "Longest wait" and "Top keys". Set it on every node.
 	LongWaitPrefixes list[keyPrefix] `split_words:"true" form:"list of key prefixes, or *" desc:"Key prefixes whose waiters wait on purpose"`
 
 	// Does not affect the API.

@@ -731,7 +731,7 @@ func statusBanners(f layout) templ.Component {
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}
-		if f.Replica != nil {
+		if f.Replica != nil && f.Page != "overview" {
 			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 59, "<p class=\"replica quiet\" role=\"note\">Only the active node knows its clients' connections, the waiters without a ticket, and who forced a release.</p>")
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err

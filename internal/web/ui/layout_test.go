@@ -104,3 +104,19 @@ func TestValuesFitTheKeysPage(t *testing.T) {
 		b.saveScreenshot(fmt.Sprint("keys-values-", width))
 	}
 }
+
+// An unused node also has the section with the first step.
+func TestNodesAreOnTheFirstScreen(t *testing.T) {
+	for name, adjust := range map[string]func(*web.Config){"active": withFakeData, "standby": asStandby} {
+		s := newFixture(t, func(c *web.Config) {
+			adjust(c)
+			c.UI.Members = func() []node.Member { return append(fakeMembers(), fakeMembers()[1:]...) }
+		})
+		b := openTab(t, s, chromedp.EmulateViewport(1280, 800))
+		b.Visit("/")
+		if bottom := evalJS[int](b, `Math.round(document.querySelector("table.nodes").getBoundingClientRect().bottom)`); bottom > 800 {
+			t.Errorf("%s: five nodes end at %d px", name, bottom)
+		}
+		b.saveScreenshot("first-screen-" + name)
+	}
+}

@@ -57,7 +57,7 @@ type nodeRow struct {
 	URL          string // that node's dashboard
 }
 
-// topList is a short ranked list of keys that may need attention.
+// topList is a short ranked list of keys.
 type topList struct {
 	Title     string
 	EmptyText string // shown if there are no rows
@@ -88,6 +88,9 @@ func (u *UI) serveOverview(w http.ResponseWriter, r *http.Request) {
 	at := u.cfg.Active()
 	p.Nodes = nodeRows(u.membersForBrowser(r), st.Quorum, at, p.now, n.Frozen())
 	p.Charts = overviewCharts(samples, len(p.Nodes) > 1)
+	if !at.Here { // most charts have data only while the node is active
+		p.Charts = slices.DeleteFunc(p.Charts, func(c chart) bool { return c.Empty != "" })
+	}
 	p.HeldBack = heldBackNote(st.ClusterVersion)
 	if at.FailbackSuspended {
 		p.PinnedActive = at.Name

@@ -86,3 +86,24 @@ func TestStandbyDoesNotCallALaggingNodeInSync(t *testing.T) {
 		t.Error(nodes)
 	}
 }
+
+func TestStandbyOverviewHasOneNoticeAndNoEmptyChart(t *testing.T) {
+	t.Parallel()
+	for wantCharts, samples := range map[int][]node.Sample{
+		0: nil,
+		1: {{Role: node.Standby, Held: 1}},
+		4: {{Role: node.Active, Grants: 1}, {Role: node.Standby}},
+	} {
+		s := newFixture(t, func(c *web.Config) {
+			asStandby(c)
+			c.UI.Samples = func() []node.Sample { return samples }
+		})
+		_, page := doRequest(t, s, "GET", "/", nil)
+		if charts := strings.Count(page, `<figure class="chart"`); charts != wantCharts || strings.Contains(page, "charts-title") != (charts > 0) {
+			t.Errorf("%d charts, want %d", charts, wantCharts)
+		}
+		if notices := strings.Count(page, `role="note"`); notices != 1 || !strings.Contains(page, "Active: <strong>n2</strong>") {
+			t.Errorf("%d notices", notices)
+		}
+	}
+}
