@@ -227,7 +227,7 @@ func exceedConnectionLimit(t *testing.T, d *testDaemon) []string {
 	defer first.Net.Close()
 	second := harness.DialRaw(t, d.nativeAddr).Read()
 	third := harness.DialRaw(t, d.httpAddr)
-	io.WriteString(third.Net, "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	io.WriteString(third.Net, "GET /v1/node HTTP/1.1\r\nHost: localhost\r\n\r\n")
 	answer, err := io.ReadAll(third.Reader)
 	if err != nil && len(answer) == 0 {
 		t.Fatal(err)

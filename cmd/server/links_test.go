@@ -84,7 +84,7 @@ func TestPeerLinksAreExemptFromConnectionLimits(t *testing.T) {
 			peer.awaitEvent(t, "link to a full node", peer.linkUps)
 
 			beyond := harness.DialRaw(t, d.httpAddr)
-			beyond.Net.Write([]byte("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"))
+			beyond.Net.Write([]byte("GET /v1/node HTTP/1.1\r\nHost: localhost\r\n\r\n"))
 			if line, _ := beyond.Reader.ReadString('\n'); !strings.Contains(line, " 503 ") || !beyond.AwaitClose() {
 				t.Errorf("a client beyond the limit got the response %q", line)
 			}

@@ -146,7 +146,7 @@ func TestConnectionsOfBothPortsCountTogether(t *testing.T) {
 			d := startInProcess(t, limit)
 			first, second := harness.Dial(t, d.nativeAddr, ""), harness.Dial(t, d.nativeAddr, "")
 			web := harness.DialRaw(t, d.httpAddr)
-			web.Net.Write([]byte("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"))
+			web.Net.Write([]byte("GET /v1/node HTTP/1.1\r\nHost: localhost\r\n\r\n"))
 			if line, _ := web.Reader.ReadString('\n'); !strings.Contains(line, " 200 ") {
 				t.Fatalf("the third connection, over HTTP, got the response %q", line)
 			}
@@ -156,7 +156,7 @@ func TestConnectionsOfBothPortsCountTogether(t *testing.T) {
 				t.Errorf("the fourth, over TCP, got the response %+v", r)
 			}
 			fifth := harness.DialRaw(t, d.httpAddr)
-			fifth.Net.Write([]byte("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"))
+			fifth.Net.Write([]byte("GET /v1/node HTTP/1.1\r\nHost: localhost\r\n\r\n"))
 			if line, _ := fifth.Reader.ReadString('\n'); !strings.Contains(line, " 503 ") {
 				t.Errorf("the fifth, over HTTP, got the response %q", line)
 			}
