@@ -93,6 +93,26 @@ func TestAuthDigestFollowsAnAutomaticReload(t *testing.T) {
 	s.nodes[0].awaitBody("/metrics", "\nholdfast_auth_differs 1\n")
 }
 
+// A node that has reloaded its cluster secret can still be compared with one that has only the new secret.
+func TestAuthDigestFollowsAReloadedClusterSecret(t *testing.T) {
+	t.Parallel()
+	s := newCluster(t, 2)
+	n1, n2 := s.nodes[0], s.nodes[1]
+	file := filepath.Join(t.TempDir(), "secret")
+	n1.setEnv("HOLDFAST_CLUSTER_SECRET", "")
+	n1.setEnv("HOLDFAST_CLUSTER_SECRET_FILE", file)
+	n1.reloadWith(file, "the-old-secret")
+	n1.start()
+	n1.awaitBody("/livez", "ok")
+	n1.reloadWith(file, "the-new-secret")
+	n2.setEnv("HOLDFAST_CLUSTER_SECRET", "the-new-secret")
+	n2.setEnv("HOLDFAST_TRUSTED_ORIGINS", "https://app.example")
+	n2.start()
+	for _, n := range s.nodes {
+		n.awaitBody("/metrics", "\nholdfast_auth_differs 1\n")
+	}
+}
+
 // Beside a refused node, only the side with a majority is ready, although both grant locks.
 func TestReadinessBesideARefusedNode(t *testing.T) {
 	t.Parallel()
