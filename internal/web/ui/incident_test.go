@@ -42,6 +42,9 @@ func TestEveryPageLeadsWithHealth(t *testing.T) {
 		"Healthy: all 3 nodes are in sync.":        {node.ActiveNode{Name: "n1", Here: true}, func(m []node.Member) { m[2].Alive, m[2].Synced = true, true }},
 		"Degraded: n3 is down or cut off from n1;": {node.ActiveNode{Name: "n1", Here: true}, func([]node.Member) {}},
 		"Split brain: n1 and n2 are active":        {node.ActiveNode{Name: "n1", Here: true}, func(m []node.Member) { m[1].Role = node.Active }},
+		"Degraded: n2 cannot reach n3.": {
+			node.ActiveNode{Name: "n1", Here: true}, func(m []node.Member) { m[1].CutOff, m[2].Alive, m[2].Synced = []string{"n3"}, true, true },
+		},
 		"No service: n1 does not serve while its &lt;disk&gt; is full;": {
 			node.ActiveNode{Problem: "its <disk> is full"}, func(m []node.Member) { m[0].Role = node.Standby },
 		},
