@@ -65,15 +65,14 @@ func (d *Daemon) saveRaft(write *quorum.Persist) error {
 const raftLogCheckInterval = time.Second
 
 // watchRaftLog returns an error once the Raft log has been deleted, or nil when ctx ends. Writes to a
-// deleted log succeed, but are not durable.
+// deleted log succeed, but are not durable. It checks once more at the end, however the node stops.
 func (d *Daemon) watchRaftLog(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
-			return nil
 		case <-time.After(raftLogCheckInterval):
 		}
-		if err := d.dataDir.CheckRaftLog(); err != nil {
+		if err := d.dataDir.CheckRaftLog(); err != nil || ctx.Err() != nil {
 			return err
 		}
 	}

@@ -122,3 +122,25 @@ func TestDeletedJournalIsWrittenAgain(t *testing.T) {
 		})
 	}
 }
+
+// A node that stops before the next check, or before the next attempt, must still leave a journal.
+func TestJournalDeletedJustBeforeTheStop(t *testing.T) {
+	for _, beforeStop := range []time.Duration{0, verifyInterval + retryDelay/2} {
+		dir := t.TempDir()
+		synctest.Test(t, func(t *testing.T) {
+			o := newFakeOwner(mustOpen(t, osDir(dir)))
+			stop, ended := startRun(t, o.log, o)
+			o.set(1, 7)
+			synctest.Wait()
+			if err := os.Remove(filepath.Join(dir, journalName)); err != nil {
+				t.Error(err)
+			}
+			time.Sleep(beforeStop)
+			stop()
+			<-ended
+			if state, _ := replayState(t, mustOpen(t, osDir(dir))); state[1] != 7 {
+				t.Errorf("stopped after %v: the journal has %v", beforeStop, state)
+			}
+		})
+	}
+}

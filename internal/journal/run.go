@@ -50,8 +50,13 @@ func (l *Log) Run(ctx context.Context, o Owner) {
 		}
 	}
 	w.lastWriteAt = time.Time{} // write the last entries without waiting for SyncInterval
-	// Finish the first file even if the process stops right after starting.
-	for w.step() && w.currentFile == nil && w.failure == nil {
+	w.verifiedAt = time.Time{}
+	w.verifyCurrent()
+	if w.wasDeleted() {
+		w.retryAt = time.Time{}
+	}
+	// Finish a missing file, as right after the start, but do not wait for a disk that fails.
+	for w.step() && w.currentFile == nil && (w.failure == nil || w.wasDeleted()) {
 	}
 }
 

@@ -73,8 +73,16 @@ func (w *writer) verifyCurrent() {
 	err := w.cfg.Disk.Verify(journalName, w.currentFile.file)
 	endWatch()
 	if err != nil {
-		w.abandonCurrent(err)
+		w.abandonCurrent(deletedError{err})
 	}
+}
+
+// deletedError is a failure for which the disk is not to blame.
+type deletedError struct{ error }
+
+func (w *writer) wasDeleted() bool {
+	_, deleted := w.failure.(deletedError)
+	return deleted
 }
 
 // abandonCurrent stops writing to the current file after an error. The file stays on disk until a

@@ -50,18 +50,24 @@ func TestRaftFormsNoNewClusterOverLiveLeases(t *testing.T) {
 	}
 }
 
-// A clean-up job deletes the data directories of running nodes.
+// A clean-up job deletes the data directories of running nodes. One of them is stopped before it notices.
 func TestRaftNodeStopsWhenItsLogIsDeleted(t *testing.T) {
 	t.Parallel()
 	s, leader := startRaft(t, 3)
 	leader.acquireTimedLock("k")
-	for _, n := range s.nodes {
+	trash := func(n *node) {
 		if err := os.Rename(n.dataDir(), filepath.Join(t.TempDir(), "trash")); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, n := range s.nodes {
-		n.expectFailure("raft was deleted")
+	stopped := s.nodesExcept(leader)[0]
+	trash(stopped)
+	stopped.stop()
+	for _, n := range s.nodesExcept(stopped) {
+		trash(n)
+	}
+	for _, n := range s.nodesExcept(stopped) {
+		n.expectFailure(filepath.Join(n.dataDir(), "raft")) // a write may fail first
 	}
 	for _, n := range s.nodes { // as a supervisor would
 		n.start()
