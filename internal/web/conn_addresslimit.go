@@ -68,8 +68,11 @@ func (s *Server) limitClientAddress(next http.Handler) http.Handler {
 			}
 		}
 		if reached := s.admitClient(c, parseRemoteIP(client)); reached != 0 {
-			s.refuseConn(w, r, client, reached)
-			return
+			if !s.isProbe(r) {
+				s.refuseConn(w, r, client, reached)
+				return
+			}
+			w.Header().Set("Connection", "close")
 		}
 		next.ServeHTTP(w, r)
 	})

@@ -286,3 +286,16 @@ func TestProbesPassAtTheConnectionLimits(t *testing.T) {
 		})
 	}
 }
+
+// A relay's connection meets the limit of its address only with its first request.
+func TestProbeFromARelayPassesAtItsLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newLimitedServer(t, knowsPeer)
+		first, second := p.dialFrom(relayAddr), p.dialFrom(relayAddr)
+		for _, c := range []*rawClient{first, second} {
+			io.WriteString(c, getRequest("/livez"))
+			p.wantResponse(c, "200 ")
+		}
+		p.wantResponse(second, "EOF")
+	})
+}
