@@ -21,13 +21,11 @@ func (d *Daemon) publishAuthDigests() {
 
 // accessRules lists everything that decides who may connect, and with which rights. The order and
 // repetitions do not matter. Nodes of different releases compare these lines, so they must not change.
+// The allowed hosts are left out, because each node may list its own names.
 func (d *Daemon) accessRules() (rules []string) {
-	web := d.cfg.WebConfig()
+	rules = append(rules, fmt.Sprint("max lease ", d.cfg.MaxLease.Duration().Milliseconds()))
 	if d.auth == nil {
 		rules = append(rules, "no auth")
-		for _, host := range web.AllowedHosts {
-			rules = append(rules, "host "+strings.ToLower(host))
-		}
 	} else {
 		for _, t := range d.auth.Tokens() {
 			prefixes := slices.Compact(slices.Sorted(slices.Values(t.Prefixes)))
@@ -37,7 +35,7 @@ func (d *Daemon) accessRules() (rules []string) {
 	if d.cfg.OwnerOnly == "true" {
 		rules = append(rules, "owner only")
 	}
-	for _, origin := range web.TrustedOrigins {
+	for _, origin := range d.cfg.WebConfig().TrustedOrigins {
 		rules = append(rules, "origin "+strings.ToLower(origin))
 	}
 	if d.cfg.TLSEnabled() {

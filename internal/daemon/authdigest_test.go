@@ -61,9 +61,9 @@ func TestAuthDigestCoversWhoMayConnect(t *testing.T) {
 	}
 	const single = "HOLDFAST_AUTH_TOKEN=the-single-token"
 	groups := [][][]string{
-		{nil, {"HOLDFAST_MAX_KEYS=5"}},
+		{nil, {"HOLDFAST_MAX_KEYS=5"}, {"HOLDFAST_ALLOWED_HOSTS=n1.example"}},
 		{tokens(""), tokens("# nobody\n")},
-		{{single}, {"HOLDFAST_AUTH_TOKEN_FILE=" + file("the-single-token\n")}, {single, "HOLDFAST_ALLOWED_HOSTS=unused.example"}},
+		{{single}, {"HOLDFAST_AUTH_TOKEN_FILE=" + file("the-single-token\n")}},
 		{{"HOLDFAST_AUTH_TOKEN=another-single-token"}},
 		{tokens(ann)},
 		{append(tokens(ann), single)},
@@ -74,7 +74,7 @@ func TestAuthDigestCoversWhoMayConnect(t *testing.T) {
 		{tokens(line("ann", "a", `"scopes":["lock","read"]`)), tokens(line("ann", "a", `"scopes":["read","lock"]`))},
 		{tokens(line("ann", "a", lock+`,"prefixes":["x","y"]`)), tokens(line("ann", "a", lock+`,"prefixes":["y","x","y"]`))},
 		{tokens(line("ann", "a", lock+`,"prefixes":["x y"]`))},
-		{{"HOLDFAST_ALLOWED_HOSTS=a.example,b.example"}, {"HOLDFAST_ALLOWED_HOSTS=b.example,A.example"}},
+		{{"HOLDFAST_MAX_LEASE=1h"}, {"HOLDFAST_MAX_LEASE=3600"}},
 		{{"HOLDFAST_TRUSTED_ORIGINS=https://a.example"}},
 		{withTLS("n1"), withTLS("n2")},
 		{withTLS("n1", ca.File)},
@@ -94,7 +94,7 @@ func TestAuthDigestCoversWhoMayConnect(t *testing.T) {
 		}
 	}
 	// Nodes of other releases compare their digests with these.
-	const pinned = "[b3ca896f7dde70d1 a934bb6793c2cdc1 5ce1c10e7e10a374 e527c9f81764db7c d79e36ca804c32d2 e712e7ac00b318f5 2471767ddc003b49]"
+	const pinned = "[881e8a750a680609 7b44da77075c8efe 727bf5c033f6b4c4 271edf51a6a22e2a 9ee37638fff321c3 2552912087bb9624 2471767ddc003b49]"
 	if got := fmt.Sprintf("%x", []uint64{seen[0].Sum, seen[6].Sum, seen[11].Sum, seen[13].Sum, seen[14].Sum, seen[15].Sum, seen[0].KeyID}); got != pinned {
 		t.Errorf("the digests have changed: %s", got)
 	}
