@@ -32,7 +32,7 @@ type Condition struct {
 // explanation of a failed check.
 var Conditions = []*Condition{
 	Unreachable, Refused, Silent, Stopping, NoQuorum, Ineligible, BesideRefused, InMinority, JournalFailing,
-	SlowDisk, NotVoter, OutOfSync, CutOff, RetiredSecret, AuthDiffers, NativePortClosed, BadCertificate,
+	SlowDisk, NotVoter, OutOfSync, CutOff, RetiredSecret, AuthDiffers, NativePortClosed, HTTPPortClosed, BadCertificate,
 }
 
 var (
@@ -148,6 +148,14 @@ var (
 		Advice: "check HOLDFAST_ADVERTISE_NATIVE and the firewall, or a failover can strand native clients",
 		describe: func(_ *Cluster, n Node) string {
 			return when(n.NativePortError != "", "its native port is unreachable from this machine ("+n.NativePortError+")")
+		},
+	}
+	// HTTPPortClosed is a warning for the same reason.
+	HTTPPortClosed = &Condition{
+		Name: "HTTP port closed", Warning: true,
+		Advice: "check HOLDFAST_ADVERTISE_HTTP and the firewall, or a failover can strand HTTP clients",
+		describe: func(_ *Cluster, n Node) string {
+			return when(n.HTTPPortClosed, "its HTTP port is unreachable from this machine")
 		},
 	}
 	// BadCertificate is a warning because peers may have other CA files.

@@ -20,9 +20,12 @@ func (s *ClusterStatus) findWarnings(ctx context.Context, c *httpapi.Client, sur
 	wg.Go(func() { s.tryNativePorts(ctx, survey.Best) })
 	wg.Wait()
 	cluster := observeCluster(survey)
+	usesAdvertisedURLs := survey.Best.IsActive() && survey.Best.IsAtAdvertisedURL()
 	for i := range s.Nodes {
-		cluster.Nodes[i].CertificateWarning = s.Nodes[i].CertificateWarning
-		cluster.Nodes[i].NativePortError = s.Nodes[i].nativePortError
+		n := &cluster.Nodes[i]
+		n.CertificateWarning = s.Nodes[i].CertificateWarning
+		n.NativePortError = s.Nodes[i].nativePortError
+		n.HTTPPortClosed = usesAdvertisedURLs && n.Alive && n.Silent && n.CertificateWarning == ""
 	}
 	for _, f := range cluster.Warnings() {
 		s.Warnings = append(s.Warnings, sanitize(f).String())
