@@ -49,14 +49,16 @@ def inode(descriptor: int) -> int | None:
 
 
 def warn_of_unsafe_forks() -> None:
-    """uWSGI's master forks without the GIL. If a client's thread has it at that moment, the worker hangs before it runs
-    any Python, so only an option of uWSGI can prevent that."""
+    """uWSGI forks its workers without the GIL. If a client's thread has it at that moment, the worker hangs before it
+    runs any Python, so only an option of uWSGI can prevent that."""
     uwsgi = sys.modules.get("uwsgi")
-    if uwsgi is not None and hasattr(uwsgi, "masterpid") and uwsgi.masterpid() == os.getpid():
-        if "py-call-uwsgi-fork-hooks" not in uwsgi.opt:
-            logging.getLogger("holdfast").warning(
-                "a client is used in uWSGI's master, so a new worker can hang: pass --py-call-uwsgi-fork-hooks or --lazy-apps"
-            )
+    if uwsgi is None or not hasattr(uwsgi, "masterpid") or "py-call-uwsgi-fork-hooks" in uwsgi.opt:
+        return
+    master = uwsgi.masterpid()  # 0 if there is none; the first worker then forks the others
+    if master == os.getpid() or (master == 0 and uwsgi.worker_id() == 0 and uwsgi.numproc > 1):
+        logging.getLogger("holdfast").warning(
+            "a client is used before uWSGI forks, so a worker can hang: pass --py-call-uwsgi-fork-hooks or --lazy-apps"
+        )
 
 
 def _after_fork() -> None:

@@ -65,7 +65,8 @@ class Servers(NodeTest):
                 self.check("gunicorn", f"--bind fd://{{fd}} --workers 2 {options} {preload} startup")
 
     def uwsgi(self, options: str, warns: bool = False) -> None:
-        self.check("uwsgi", f"--http-socket fd://{{fd}} --processes 2 --need-app --home {sys.prefix} --module startup {options}", warns)
+        common = f"--http-socket fd://{{fd}} --processes 2 --need-app --home {sys.prefix} --module startup"
+        self.check("uwsgi", f"{common} {options}", warns)
 
     def test_gunicorn_sync(self) -> None:
         self.gunicorn("--worker-class sync")
@@ -80,7 +81,7 @@ class Servers(NodeTest):
         self.uwsgi("--master", warns=True)
 
     def test_uwsgi_without_a_master(self) -> None:
-        self.uwsgi("")
+        self.uwsgi("", warns=True)
 
     def test_uwsgi_threads(self) -> None:
         self.uwsgi("--master --threads 4", warns=True)
