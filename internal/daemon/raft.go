@@ -72,7 +72,11 @@ func (d *Daemon) watchRaftLog(ctx context.Context) error {
 		case <-ctx.Done():
 		case <-time.After(raftLogCheckInterval):
 		}
-		if err := d.dataDir.CheckRaftLog(); err != nil || ctx.Err() != nil {
+		err := d.dataDir.CheckRaftLog()
+		if err != nil { // nobody reads the result once the node is stopping
+			d.log.Error("the Raft log is gone", "event", "raft-log", "err", err)
+		}
+		if err != nil || ctx.Err() != nil {
 			return err
 		}
 	}

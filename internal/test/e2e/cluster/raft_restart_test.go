@@ -63,6 +63,7 @@ func TestRaftNodeStopsWhenItsLogIsDeleted(t *testing.T) {
 	stopped := s.nodesExcept(leader)[0]
 	trash(stopped)
 	stopped.stop()
+	stopped.awaitLog("the Raft log is gone")
 	for _, n := range s.nodesExcept(stopped) {
 		trash(n)
 	}
