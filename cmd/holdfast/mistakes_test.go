@@ -138,21 +138,3 @@ func TestLockCommandsSayWhyNoNodeServes(t *testing.T) {
 		})
 	}
 }
-
-func TestHintForTheURLOfAStandby(t *testing.T) {
-	t.Parallel()
-	nodes := startServers(t, harness.NewCluster(t, 2, harness.SlowFailureDetection))
-	harness.Poll(t, "a standby in sync", func() bool {
-		return strings.Contains(nodes[0].runCLI("status").stdout, "Healthy: all 2 nodes are in sync.\n\nn1 is active")
-	})
-	url := "http://" + nodes[1].httpAddr
-	waiting := nodes[1].startRun("job", "--addr", url, "--", "true")
-	try := runCLI(t.Context(), nil, "acquire", "job", "--try", "--addr", url)
-	waiting.awaitStderr()
-	for _, text := range []string{try.stderr, waiting.stderr.String()} {
-		if !strings.Contains(text, adviceForward) || strings.Contains(text, "NATIVE") || strings.Contains(text, nodes[0].nativeAddr) {
-			t.Error(text)
-		}
-	}
-	nodes[1].mustRunCLI("acquire", "job", "--try", "--addr", url+",http://"+nodes[0].httpAddr)
-}

@@ -11,4 +11,4 @@ token=$("$holdfast" acquire "$key")
 
 "$holdfast" run --help >/dev/null
 "$holdfast" help member can-stop >/dev/null
-"$holdfast" run "$key" -- sh -c '[ "$0" = -h ]' -h
+[ "$("$holdfast" run "$key" -- printf %s -h)" = -h ]
