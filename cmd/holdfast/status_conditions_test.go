@@ -20,7 +20,12 @@ func TestStatusFindsWhatAFailoverWouldMeet(t *testing.T) {
 			view.Nodes[node].Addresses.Native = closed
 		}
 	}
-	const healthy, silent = `^Healthy: .*\n`, `WARNING  n2: its HTTP port is unreachable from this machine.*\n`
+	advertise := func(v views, node int, addrs ...string) {
+		for _, view := range v {
+			view.Nodes[node].Addresses.HTTP = strings.Fields("http://" + strings.Join(addrs, " http://"))
+		}
+	}
+	const healthy = `^Healthy: .*\n`
 	for name, tt := range map[string]struct {
 		change             func(views)
 		want               string // the first paragraph
@@ -29,22 +34,24 @@ func TestStatusFindsWhatAFailoverWouldMeet(t *testing.T) {
 		"healthy": {func(views) {}, healthy, 0, 0},
 		"standbys cut off": {func(v views) { v[1].Nodes[2].Alive, v[2].Nodes[1].Alive = false, false },
 			`^Degraded: n1 cannot reach n2; n2 cannot reach n1\.\n  check HOLDFAST_PEERS.*\n`, 2, 0},
-		"silent standby cut off": {func(v views) { v[0].Nodes[2].CutOff, v[2] = []string{"n1"}, nil }, `^Degraded: n2 cannot reach n1\.\n.*\n` + silent, 1, 1},
+		"silent standby cut off": {func(v views) { v[0].Nodes[2].CutOff, v[2] = []string{"n1"}, nil }, `^Degraded: n2 cannot reach n1\.\n.*\n`, 1, 0},
 		"standby's journal":      {func(v views) { v[2].Nodes[2].JournalFailing = true }, `^Degraded: n2 can't write its journal\.\n  free space.*\n`, 1, 0},
 		"silent standby's journal": {func(v views) { v[0].Nodes[2].JournalFailing, v[2] = true, nil },
-			`^Degraded: n2 can't write its journal\.\n.*\n` + silent, 1, 1},
+			`^Degraded: n2 can't write its journal\.\n.*\n`, 1, 0},
 		"retired secret": {func(v views) { v[1].Nodes[2].RetiredSecret = true }, `^Degraded: n2 uses a cluster secret that is retired on n1\.\n.*\n`, 1, 0},
 		"auth of a silent standby": {func(v views) { v[0].Nodes[2].AuthDiffers, v[1].Nodes[2].AuthDiffers, v[2] = true, true, nil },
-			healthy + `WARNING  n2: its auth tokens .* of n0 and n1;.*\n` + silent, 0, 2},
-		"standby's HTTP port": {func(v views) { v[2] = nil }, healthy + silent, 0, 1},
-		"every advertised URL, as through a port-forward": {func(v views) {
-			for i := range v[1].Nodes {
-				v[1].Nodes[i].Addresses.HTTP = []string{"http://" + closed}
+			healthy + `WARNING  n2: its auth tokens .* of n0 and n1;.*\n`, 0, 1},
+		"standby's native port":           {func(v views) { closePort(v, 2) }, healthy + `WARNING  n2: its native port .*` + closed + `.*\n`, 0, 1},
+		"standby's URL":                   {func(v views) { advertise(v, 2, closed) }, healthy + `WARNING  n2: its HTTP port .*` + closed + `.*\n`, 0, 1},
+		"standby's first URL":             {func(v views) { advertise(v, 2, closed, v[0].Nodes[2].Addresses.Native) }, healthy, 0, 0},
+		"standby that accepts, but fails": {func(v views) { v[2] = nil }, healthy, 0, 0},
+		"every URL, as through a port-forward": {func(v views) {
+			for node := range v {
+				advertise(v, node, closed)
 			}
 			v[1].Nodes[0].Role, v[1].Nodes[1].Role = "standby", "active"
 		}, healthy, 0, 0},
-		"standby's native port": {func(v views) { closePort(v, 2) }, healthy + `WARNING  n2: its native port .*` + closed + `.*\n`, 0, 1},
-		"every native port":     {func(v views) { closePort(v, 0); closePort(v, 1); closePort(v, 2) }, healthy, 0, 0},
+		"every native port": {func(v views) { closePort(v, 0); closePort(v, 1); closePort(v, 2) }, healthy, 0, 0},
 	} {
 		for _, raft := range []bool{true, false} {
 			addr := serveRaftViews(t, func(v views) {

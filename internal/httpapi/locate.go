@@ -27,12 +27,6 @@ func (v *NodeView) IsActive() bool {
 	return v.Role == "active" || (v.Role == "stopping" && v.View.Active != nil && v.View.Active.Name == v.Name)
 }
 
-// IsAtAdvertisedURL reports whether the node has responded at a URL to which its peers redirect.
-func (v *NodeView) IsAtAdvertisedURL() bool {
-	addresses := v.Self().Addresses
-	return slices.Contains(addresses.baseURLs(), v.Base)
-}
-
 // Locate finds the active node, for requests that each node answers about itself instead of
 // redirecting. If no active node is reachable, it returns another node that responded, unless
 // the active node's address leads to another cluster.

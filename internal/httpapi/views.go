@@ -66,6 +66,14 @@ func (a *Addresses) baseURLs() (all []url.URL) {
 	return all
 }
 
+// HTTPEndpoints returns the host and port of each valid URL.
+func (a *Addresses) HTTPEndpoints() (all []string) {
+	for _, base := range a.baseURLs() {
+		all = append(all, hostPort(&base))
+	}
+	return all
+}
+
 // Member is one node in a cluster view. Lag is in seconds.
 type Member struct {
 	Rank      int        `json:"rank"`

@@ -155,7 +155,7 @@ var (
 		Name: "HTTP port closed", Warning: true,
 		Advice: "check HOLDFAST_ADVERTISE_HTTP and the firewall, or a failover can strand HTTP clients",
 		describe: func(_ *Cluster, n Node) string {
-			return when(n.HTTPPortClosed, "its HTTP port is unreachable from this machine")
+			return when(n.HTTPPortError != "", "its HTTP port is unreachable from this machine ("+n.HTTPPortError+")")
 		},
 	}
 	// BadCertificate is a warning because peers may have other CA files.

@@ -40,7 +40,7 @@ var expectedVerdicts = map[*Condition]verdicts{
 	RetiredSecret:  {true, func(_ *Cluster, n *Node) { n.SecretRetiredOn = []string{"n0"} }, yes, no, yes, yes, "problem", ""},
 	AuthDiffers:    {false, func(_ *Cluster, n *Node) { n.AuthDiffersFrom = []string{"n1"} }, yes, yes, yes, yes, "warning", "HoldfastAuthDiffers"},
 	// Only the CLI can see these two.
-	HTTPPortClosed:   {true, func(_ *Cluster, n *Node) { n.HTTPPortClosed = true }, yes, no, yes, yes, "warning", ""},
+	HTTPPortClosed:   {true, func(_ *Cluster, n *Node) { n.HTTPPortError = "refused" }, yes, no, yes, yes, "warning", ""},
 	NativePortClosed: {true, func(_ *Cluster, n *Node) { n.NativePortError = "refused" }, yes, no, yes, yes, "warning", ""},
 	BadCertificate:   {false, func(_ *Cluster, n *Node) { n.CertificateWarning = "expired" }, yes, yes, yes, yes, "warning", "HoldfastCertificateWarning"},
 }

@@ -39,7 +39,7 @@ type Node struct {
 	AuthDiffersFrom []string // those that admit other clients
 
 	NativePortError    string // why the CLI cannot connect to its native port
-	HTTPPortClosed     bool   // the CLI reaches the active node at an advertised URL, but not this one
+	HTTPPortError      string // the same for its advertised URLs
 	CertificateWarning string
 }
 

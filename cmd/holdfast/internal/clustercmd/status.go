@@ -95,9 +95,8 @@ type NodeStatus struct {
 
 	CertificateWarning string `json:"certificate_warning,omitempty"`
 
-	reportsActive   bool   // by its own account, which includes a drain
-	cutOff          bool   // it responds, but the most authoritative node does not reach it
-	nativePortError string // why this command cannot connect to its native port
+	reportsActive bool // by its own account, which includes a drain
+	cutOff        bool // it responds, but the most authoritative node does not reach it
 }
 
 func (n *NodeStatus) isActive() bool { return n.Role == "active" || n.reportsActive }

@@ -4,28 +4,36 @@ import (
 	"context"
 	"errors"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
 	"holdfast/internal/httpapi"
 )
 
-// nativePortTimeout allows for one lost packet, which TCP sends again after a second.
-const nativePortTimeout = 1500 * time.Millisecond
+// portTimeout allows for one lost packet, which TCP sends again after a second.
+const portTimeout = 1500 * time.Millisecond
 
 // findWarnings gathers the facts that the survey lacks, and fills in s.Warnings.
 func (s *ClusterStatus) findWarnings(ctx context.Context, c *httpapi.Client, survey *httpapi.Survey) {
+	var nativeErrors, httpErrors []string
 	var wg sync.WaitGroup
 	wg.Go(func() { s.fetchCertificateWarnings(ctx, c, survey) })
-	wg.Go(func() { s.tryNativePorts(ctx, survey.Best) })
+	wg.Go(func() { nativeErrors = tryStandbyPorts(ctx, survey.Best, nativeEndpoints) })
+	wg.Go(func() {
+		httpErrors = tryStandbyPorts(ctx, survey.Best, func(m httpapi.Member) []string {
+			if !m.Self && survey.ViewOf(m.Name) != nil { // it has responded
+				return nil
+			}
+			return m.Addresses.HTTPEndpoints()
+		})
+	})
 	wg.Wait()
 	cluster := observeCluster(survey)
-	usesAdvertisedURLs := survey.Best.IsActive() && survey.Best.IsAtAdvertisedURL()
-	for i := range s.Nodes {
+	for i := range cluster.Nodes {
 		n := &cluster.Nodes[i]
 		n.CertificateWarning = s.Nodes[i].CertificateWarning
-		n.NativePortError = s.Nodes[i].nativePortError
-		n.HTTPPortClosed = usesAdvertisedURLs && n.Alive && n.Silent && n.CertificateWarning == ""
+		n.NativePortError, n.HTTPPortError = nativeErrors[i], httpErrors[i]
 	}
 	for _, f := range cluster.Warnings() {
 		s.Warnings = append(s.Warnings, sanitize(f).String())
@@ -47,25 +55,46 @@ func (s *ClusterStatus) fetchCertificateWarnings(ctx context.Context, c *httpapi
 	wg.Wait()
 }
 
-// tryNativePorts concurrently connects to the native port of each standby that runs. If the active
-// node's is unreachable too, this machine is no native client's, and nothing can be concluded.
-func (s *ClusterStatus) tryNativePorts(ctx context.Context, active *httpapi.NodeView) {
-	if len(s.Nodes) == 1 || !active.IsActive() || tryPort(ctx, active.Self().Addresses.Native) != "" {
-		return
-	}
-	var wg sync.WaitGroup
-	for i := range s.Nodes {
-		if n := &s.Nodes[i]; n.Alive && n.Name != active.Name && n.Role != "stopping" && n.Addresses.Native != "" {
-			wg.Go(func() { n.nativePortError = tryPort(ctx, n.Addresses.Native) })
+func nativeEndpoints(m httpapi.Member) []string { return strings.Fields(m.Addresses.Native) }
+
+// tryStandbyPorts concurrently connects to the endpoints of each standby that runs, and returns an error
+// text or "" for each node. If the active node's are unreachable too, this machine is no client's of that
+// port, and nothing can be concluded.
+func tryStandbyPorts(ctx context.Context, active *httpapi.NodeView, endpoints func(httpapi.Member) []string) []string {
+	errs := make([]string, len(active.View.Nodes))
+	standbys := map[int][]string{}
+	for i, n := range active.View.Nodes {
+		if addrs := endpoints(n); n.Alive && !n.Self && n.Role != "stopping" && len(addrs) > 0 {
+			standbys[i] = addrs
 		}
 	}
+	if len(standbys) == 0 || !active.IsActive() || tryPorts(ctx, endpoints(active.Self())) != "" {
+		return errs
+	}
+	var wg sync.WaitGroup
+	for i, addrs := range standbys {
+		wg.Go(func() { errs[i] = tryPorts(ctx, addrs) })
+	}
 	wg.Wait()
+	return errs
+}
+
+// tryPorts returns why none of addrs accepts a connection, or "" if one does.
+func tryPorts(ctx context.Context, addrs []string) string {
+	problem := "no address"
+	for _, addr := range addrs {
+		problem = tryPort(ctx, addr)
+		if problem == "" {
+			break
+		}
+	}
+	return problem
 }
 
 // tryPort returns why addr accepts no connection, or "". It sends nothing, so the auth token cannot
 // reach another program that listens there.
 func tryPort(ctx context.Context, addr string) string {
-	dialer := net.Dialer{Timeout: nativePortTimeout}
+	dialer := net.Dialer{Timeout: portTimeout}
 	nc, err := dialer.DialContext(ctx, "tcp", addr)
 	if err == nil {
 		nc.Close()
