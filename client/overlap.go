@@ -2,17 +2,29 @@ package client
 
 import (
 	"context"
+	"net"
 	"slices"
+	"strings"
 	"time"
+
+	"holdfast/internal/socket"
 )
 
 // A connection attempt may hang for as long as a release is retried, although a new one would succeed.
 // It must not be cut short, because a slow link needs that time. So while an urgent request waits for a
 // connection, further attempts start beside it. Other requests start none: the node may be overloaded.
+//
+// On a link with little bandwidth, further TLS handshakes would slow the first beyond its time limit. So
+// an address counts as a slow link, and gets no further attempts, from the first byte that a handshake
+// receives until a handshake ends within promptHandshake or a connection is welcomed.
 
 const (
 	// overlapInterval is the time between the starts of overlapping attempts.
 	overlapInterval = time.Second
+	// firstTLSOverlap replaces it after the first attempt with TLS, so that a slow link has time to answer.
+	firstTLSOverlap = 2 * time.Second
+	// promptHandshake is the time within which a TLS handshake shows that its link has bandwidth to spare.
+	promptHandshake = 250 * time.Millisecond
 	// maxPendingAttempts limits an endpoint's attempts, even if they outlast connectTimeout.
 	maxPendingAttempts = int(connectTimeout/overlapInterval) + 1
 )
@@ -33,10 +45,14 @@ func (e *endpoint) connect(ctx context.Context, failed func(error)) *conn {
 	pending := []*dialAttempt{e.startAttempt(ctx, ended)} // oldest first
 	ticker := time.NewTicker(overlapInterval)
 	defer ticker.Stop()
+	if e.c.cfg.tls != nil {
+		ticker.Reset(firstTLSOverlap)
+	}
 	for len(pending) > 0 {
 		select {
 		case <-ticker.C:
-			if !e.isSpare && e.c.urgentWaiters.Load() > 0 && len(pending) < maxPendingAttempts {
+			ticker.Reset(overlapInterval)
+			if e.mayOverlap() && e.c.urgentWaiters.Load() > 0 && len(pending) < maxPendingAttempts {
 				pending = append(pending, e.startAttempt(ctx, ended))
 			}
 		case a := <-ended:
@@ -52,6 +68,24 @@ func (e *endpoint) connect(ctx context.Context, failed func(error)) *conn {
 		}
 	}
 	return nil
+}
+
+// mayOverlap reports whether the address may get an attempt beside a pending one. A URL may not, because
+// its dialer performs the handshakes and staggers its own attempts.
+func (e *endpoint) mayOverlap() bool {
+	_, isSlow := e.c.slowLinks.Load(e.addr)
+	return !isSlow && !e.isSpare && !strings.Contains(e.addr, "://")
+}
+
+// timedHandshake performs the TLS handshake, and records whether the link is slow.
+func (e *endpoint) timedHandshake(ctx context.Context, nc net.Conn) (net.Conn, error) {
+	began := time.Now()
+	below := socket.NotifyingBelowTLS(nc, func() { e.c.slowLinks.Store(e.addr, nil) })
+	secure, err := e.c.cfg.handshake(ctx, below, e.addr)
+	if time.Since(began) < promptHandshake {
+		e.c.slowLinks.Delete(e.addr)
+	}
+	return secure, err
 }
 
 // startAttempt starts an attempt that sends itself to ended. If ctx ends first, it closes its socket.

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -22,10 +23,13 @@ type faultyLink struct {
 	tls   *tls.Config  // of the server; nil = none
 	delay atomic.Int64 // of each dial, as a time.Duration
 	mute  atomic.Bool  // new sockets get no response, even to the TLS handshake
+	stall atomic.Int64 // of each new socket after the first byte that it receives, as a time.Duration
+	dials atomic.Int32
 	open  atomic.Int32
 }
 
 func (l *faultyLink) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	l.dials.Add(1)
 	l.open.Add(1)
 	done := sync.OnceFunc(func() { l.open.Add(-1) })
 	if l.mute.Load() {
@@ -46,7 +50,32 @@ func (l *faultyLink) dial(ctx context.Context, network, addr string) (net.Conn, 
 	if l.tls != nil {
 		nc = terminateTLS(nc, l.tls)
 	}
+	if stall := time.Duration(l.stall.Load()); stall > 0 {
+		nc = &stallingConn{Conn: nc, ctx: ctx, stall: stall}
+	}
 	return countedConn{nc, done}, nil
+}
+
+// stallingConn delivers one byte, and the rest after stall or when ctx ends.
+type stallingConn struct {
+	net.Conn
+	ctx   context.Context
+	stall time.Duration
+	reads int
+}
+
+func (c *stallingConn) Read(p []byte) (int, error) {
+	c.reads++
+	switch c.reads {
+	case 1:
+		p = p[:1]
+	case 2:
+		select {
+		case <-time.After(c.stall):
+		case <-c.ctx.Done():
+		}
+	}
+	return c.Conn.Read(p)
 }
 
 type countedConn struct {
@@ -78,8 +107,9 @@ func (h *harness) hangDials(node int, mode fakeserver.Mode, d time.Duration) {
 func TestReleaseOvertakesAHangingAttempt(t *testing.T) {
 	const outage = 2500 * time.Millisecond
 	for phase, hang := range map[string]func(*harness, *faultyLink){
-		"dial":  func(h *harness, _ *faultyLink) { h.hangDials(0, fakeserver.Dropping, outage) },
-		"hello": func(h *harness, _ *faultyLink) { h.hangDials(0, fakeserver.Unresponsive, outage) },
+		"dial":                        func(h *harness, _ *faultyLink) { h.hangDials(0, fakeserver.Dropping, outage) },
+		"hello":                       func(h *harness, _ *faultyLink) { h.hangDials(0, fakeserver.Unresponsive, outage) },
+		"hello after a TLS handshake": func(h *harness, _ *faultyLink) { h.hangDials(0, fakeserver.Unresponsive, outage) },
 		"TLS handshake": func(h *harness, link *faultyLink) {
 			link.mute.Store(true)
 			time.AfterFunc(outage, func() { link.mute.Store(false) })
@@ -89,7 +119,7 @@ func TestReleaseOvertakesAHangingAttempt(t *testing.T) {
 		t.Run(phase, func(t *testing.T) {
 			inBubble(t, 1, func(h *harness) {
 				var cfg *tls.Config
-				if phase == "TLS handshake" {
+				if strings.Contains(phase, "TLS") {
 					cfg = certstest.Loopback(h)
 				}
 				link := h.dialOverLink(cfg)
@@ -171,6 +201,70 @@ func TestReleaseConnectsOverASlowLink(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Further handshakes would take bandwidth from the first.
+func TestHandshakeThatHasBegunToAnswerIsNotOvertaken(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		const delay, stall = 1800 * time.Millisecond, 2700 * time.Millisecond
+		link := h.dialOverLink(certstest.Loopback(h))
+		first, second := h.acquire("first"), h.acquire("second")
+		time.Sleep(2 * time.Second)
+		link.delay.Store(int64(delay))
+		link.stall.Store(int64(stall))
+		before := link.dials.Load()
+		h.hangDials(0, fakeserver.Serving, 0)
+		began := time.Now()
+		h.release(first)
+		h.checkElapsed(began, delay+stall, 0)
+		if n := link.dials.Load() - before; n != 1 {
+			h.Errorf("got %d dials, want 1", n)
+		}
+
+		// After the welcome, an attempt that receives nothing is overtaken again.
+		time.Sleep(2 * time.Second)
+		link.delay.Store(0)
+		link.stall.Store(0)
+		h.hangDials(0, fakeserver.Dropping, 2500*time.Millisecond)
+		h.release(second)
+	})
+}
+
+// The hello may be waiting behind the handshakes of other clients.
+func TestHelloAfterASlowHandshakeIsNotOvertaken(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		link := h.dialOverLink(certstest.Loopback(h))
+		l := h.acquire("jobs")
+		time.Sleep(2 * time.Second)
+		link.stall.Store(int64(500 * time.Millisecond))
+		before := h.countDials("n1:7620")
+		h.hangDials(0, fakeserver.Unresponsive, time.Hour)
+		go l.Release(h.Context())
+		time.Sleep(4 * time.Second)
+		if n := h.countDials("n1:7620") - before; n != 1 {
+			h.Errorf("got %d dials, want 1", n)
+		}
+	})
+}
+
+func TestAttemptsAtAURLDoNotOverlap(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		link := &faultyLink{net: h.net}
+		tunnel := func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return link.dial(ctx, network, h.addr(0))
+		}
+		h.client = h.newClient([]string{"https://locks"}, WithDialer(tunnel), WithFollow(FollowConfigured), WithReconnect(24*time.Hour))
+		l := h.acquire("jobs")
+		time.Sleep(2 * time.Second)
+		link.delay.Store(int64(4500 * time.Millisecond))
+		h.hangDials(0, fakeserver.Serving, 0)
+		time.AfterFunc(4*time.Second, func() {
+			if n := link.open.Load(); n != 1 {
+				h.Errorf("%d attempts are pending, want 1", n)
+			}
+		})
+		h.release(l)
+	})
 }
 
 func TestOverlappingAttemptsAreLimited(t *testing.T) {

@@ -25,6 +25,7 @@ var errOverflowFull = errors.New("too many unread TLS messages")
 type belowTLS struct {
 	*Conn
 
+	onFirstByte   func()        // owned by the reader; may be nil
 	nonBlocking   bool          // set by NewTLSWriter
 	bufferedBytes atomic.Int64  // len(overflow) + len(unsent), for use without the mutex
 	records       atomic.Uint32 // counts the calls of Write, each of which has one record; changed under the mutex
@@ -42,6 +43,39 @@ func BelowTLS(nc net.Conn) net.Conn {
 		return &belowTLS{Conn: direct}
 	}
 	return nc
+}
+
+// NotifyingBelowTLS is like BelowTLS, and calls onFirstByte when a read first returns data.
+func NotifyingBelowTLS(nc net.Conn, onFirstByte func()) net.Conn {
+	if below, ok := BelowTLS(nc).(*belowTLS); ok {
+		below.onFirstByte = onFirstByte
+		return below
+	}
+	return &notifyingConn{Conn: nc, onFirstByte: onFirstByte}
+}
+
+// notifyingConn is the result of NotifyingBelowTLS for a connection that is not a plain socket.
+type notifyingConn struct {
+	net.Conn
+	onFirstByte func() // nil once it has been called
+}
+
+func (c *notifyingConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if c.onFirstByte != nil && n > 0 {
+		c.onFirstByte()
+		c.onFirstByte = nil
+	}
+	return n, err
+}
+
+func (b *belowTLS) Read(p []byte) (int, error) {
+	n, err := b.Conn.Read(p)
+	if b.onFirstByte != nil && n > 0 {
+		b.onFirstByte()
+		b.onFirstByte = nil
+	}
+	return n, err
 }
 
 func (b *belowTLS) Write(p []byte) (n int, err error) {

@@ -44,6 +44,23 @@ func newStalledTLS(t *testing.T) *stalledTLS {
 	return s
 }
 
+func TestNotifyingBelowTLSReportsOnceAndKeepsTheWriter(t *testing.T) {
+	wrapped, plain := connPair(t)
+	cfg := certstest.Loopback(t)
+	calls := 0
+	secure := tls.Client(socket.NotifyingBelowTLS(wrapped.(*socket.Conn).NetConn(), func() { calls++ }), cfg)
+	go tls.Server(plain, cfg).Write([]byte("x"))
+	if _, err := secure.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+	if calls != 1 {
+		t.Errorf("got %d calls, want 1", calls)
+	}
+	if socket.NewTLSWriter(secure) == nil {
+		t.Error("the connection has no writer")
+	}
+}
+
 func TestTLSWriterResumes(t *testing.T) {
 	s := newStalledTLS(t)
 	if n, err := s.WriteNow(s.data[s.accepted:]); n != 0 || err != nil {
