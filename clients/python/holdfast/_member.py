@@ -10,14 +10,15 @@ import random
 import socket
 import ssl
 import sys
-from collections.abc import Awaitable, Callable
-from contextlib import AbstractAsyncContextManager, nullcontext, suppress
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext, suppress
 from functools import partial
 from typing import Protocol
 
 from ._config import Config, split_address
 from ._connection import Connection, Listener
 from ._errors import ClosedError
+from ._first_byte import FirstByte
 from ._fork import inode
 from ._identity import Identity
 from ._key_pair import renewed
@@ -37,7 +38,13 @@ SLOW_LOOKUP = 0.25  # after which the IP address that last worked is tried; also
 # An attempt may hang for as long as a release is retried, although a new one would succeed. It must not be cut short,
 # because a slow link needs that time. So while an urgent request waits, further attempts start beside it.
 OVERLAP_EVERY = 1.0
+FIRST_TLS_OVERLAP = 2.0  # replaces it after the first attempt with TLS, so that a slow link has time to answer
 MAX_ATTEMPTS = 6  # of one member at a time, even if they outlast CONNECT_TIMEOUT
+
+# On a link with little bandwidth, further TLS handshakes would slow the first beyond its time limit. So an address counts
+# as a slow link, and gets no further attempts, from the first byte that a handshake receives until a handshake ends within
+# PROMPT_HANDSHAKE or a connection is welcomed.
+PROMPT_HANDSHAKE = 0.25
 
 USER_TIMEOUT: int = getattr(socket, "TCP_USER_TIMEOUT", 0)  # 0 = this system has none
 
@@ -53,6 +60,7 @@ class Host(Protocol):
     config: Config
     remembered: Remembered
     urgent_waiters: int
+    slow_links: set[str]
     inodes: dict[int, int | None]
 
     def joined(self, member: Member, connection: Connection) -> None: ...
@@ -86,6 +94,7 @@ class Member:
         self._listener = listener
         self._principal = self  # for whom it dials
         self._attempts: dict[asyncio.Task[Connection | Exception], Member] = {}  # in flight, oldest first, with who dials
+        self._first_byte: FirstByte | None = None  # of the latest TLS handshake
         self._last_refused = ""  # why this attempt refused the server at the last address, unless the lookup then succeeded
         self._kicked = False
         self._kick = Bell()
@@ -103,7 +112,9 @@ class Member:
         self._kick.ring()
 
     def sockets(self) -> list[socket.socket]:
-        return [dialler.socket for dialler in (self, *self._attempts.values()) if dialler.socket is not None]
+        diallers = self, *self._attempts.values()
+        duplicates = [dialler._first_byte.duplicate for dialler in diallers if dialler._first_byte is not None]
+        return [sock for sock in (*(dialler.socket for dialler in diallers), *duplicates) if sock is not None]
 
     def status(self) -> ConnectionStatus:
         connection = self.connection
@@ -226,7 +237,7 @@ class Member:
 
     async def _first_connection(self) -> Connection | None:
         self._start_attempt(self)
-        due = now() + OVERLAP_EVERY
+        due = now() + (FIRST_TLS_OVERLAP if self._config.tls else OVERLAP_EVERY)
         while self._attempts:
             done, _ = await asyncio.wait(self._attempts, timeout=due - now(), return_when=asyncio.FIRST_COMPLETED)
             for attempt in [each for each in self._attempts if each in done]:
@@ -239,7 +250,8 @@ class Member:
                     self._host.failed(self, outcome)
             if not done:
                 due = now() + OVERLAP_EVERY
-                if self._host.urgent_waiters and not self.spare and len(self._attempts) < MAX_ATTEMPTS:
+                may_overlap = not self.spare and self.address not in self._host.slow_links
+                if self._host.urgent_waiters and may_overlap and len(self._attempts) < MAX_ATTEMPTS:
                     self._start_attempt(self._deputy())
         return None
 
@@ -358,13 +370,32 @@ class Member:
                 self.socket.close()
                 if last == 0 or not isinstance(error, OSError):
                     raise
-        await loop.create_connection(
-            lambda: connection,
-            sock=self.socket,
-            ssl=renewed(self._config.tls),
-            server_hostname=(self._config.tls_server_name or host) if self._config.tls else None,
-        )
+        with self._timed_handshake():
+            await loop.create_connection(
+                lambda: connection,
+                sock=self.socket,
+                ssl=renewed(self._config.tls),
+                server_hostname=(self._config.tls_server_name or host) if self._config.tls else None,
+            )
         await connection.hello()
+        self._host.slow_links.discard(self.address)
+
+    @contextmanager
+    def _timed_handshake(self) -> Iterator[None]:
+        """Surrounds the TLS handshake, if there is one, and records whether the link is slow."""
+        if not self._config.tls or self.socket is None:
+            yield
+            return
+        began = now()
+        first_byte = self._first_byte = FirstByte(self.socket, partial(self._host.slow_links.add, self.address))
+        try:
+            if first_byte.duplicate is not None:
+                self._host.inodes[first_byte.duplicate.fileno()] = inode(first_byte.duplicate.fileno())
+            yield
+        finally:
+            first_byte.close()
+            if now() - began < PROMPT_HANDSHAKE:
+                self._host.slow_links.discard(self.address)
 
     def _set_up(self, sock: socket.socket) -> None:
         self._host.inodes[sock.fileno()] = inode(sock.fileno())
