@@ -3,6 +3,7 @@ import { afterRunning, now } from "./clock.js";
 import { Connection } from "./connection.js";
 import { serverError } from "./errors.js";
 import { identityOf } from "./identity.js";
+import { watchHandshake } from "./slowlinks.js";
 import { connectTls } from "./tls.js";
 import { ANSWERS_CHALLENGES, encodeRequest, DETAILS, EPOCHS, HELLO_ID, LIST_NODES, ReplyReader, VERSION } from "./wire.js";
 
@@ -24,6 +25,7 @@ const SOFTWARE = "holdfast-js/0.2.6"; // tools/version.sh writes the version
  * @property {(abort: (reason: Error) => void) => void} onSocket is given what ends the attempt
  * @property {() => void} [onResolved] the lookup of the name has succeeded
  * @property {() => boolean} isIdle
+ * @property {Set<string>} [slowLinks] see slowlinks.js
  * @property {(found: import("./identity.js").Identity) => string} refusal why the node that sent the welcome is refused, or ""
  */
 
@@ -35,7 +37,7 @@ const SOFTWARE = "holdfast-js/0.2.6"; // tools/version.sh writes the version
  * @param {Hooks} hooks
  * @returns {Promise<Connection>}
  */
-export function dial(address, settings, { onSocket, onResolved, isIdle, refusal }) {
+export function dial(address, settings, { onSocket, onResolved, isIdle, refusal, slowLinks }) {
   return new Promise((resolve, reject) => {
     const { socket, verify } = open(address, settings);
     const reader = new ReplyReader();
@@ -60,6 +62,7 @@ export function dial(address, settings, { onSocket, onResolved, isIdle, refusal 
 
     socket.unref(); // what keeps the process alive is a call under way: see core.js
     socket.once("connect", () => socket.unref()); // for each further address of a name Node makes a new, referenced handle
+    if (settings.tls && slowLinks) socket.once("connect", () => watchHandshake(socket, address.name, slowLinks));
     socket.once("lookup", (error) => error || onResolved?.());
     socket.once("end", () => socket.destroy()); // after a reset, Bun may never emit "close"
     socket.setNoDelay(true);
@@ -85,6 +88,7 @@ export function dial(address, settings, { onSocket, onResolved, isIdle, refusal 
         const reason = refusal(identity);
         if (reason) throw new Error(reason);
         stopWaiting();
+        slowLinks?.delete(address.name);
         socket.off("data", onData).off("close", onClose); // a late error is followed by a close, which counts then
         resolve(new Connection({ socket, reader, welcome, identity, sent, authToken, address: address.name }, settings));
       } catch (error) {

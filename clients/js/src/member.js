@@ -144,8 +144,9 @@ export class Member {
 
   #connect() {
     return dialOverlapping((attempt) => this.#dial(attempt), {
+      usesTls: Boolean(this.#settings.tls),
       onStart: (abort) => (this.#abort = abort),
-      isUrgent: () => !this.#spare && this.#roster.urgentWaiters > 0,
+      isUrgent: () => !this.#spare && this.#roster.urgentWaiters > 0 && !this.#roster.slowLinks.has(this.address.name),
       onFailure: (error) => this.#roster.attemptFailed(this, error),
     });
   }
@@ -171,6 +172,7 @@ export class Member {
   #dialOnce(attempt) {
     /** @type {import("./dial.js").Hooks} */
     const hooks = { onSocket: (abort) => (attempt.abort = abort), isIdle: this.#roster.isIdle, refusal: (found) => this.#refusal(found) };
+    hooks.slowLinks = this.#roster.slowLinks;
     const last = this.address.ip ? undefined : this.#roster.remembered.get(this.address);
     return last ? redial(this.address, last, this.#settings, hooks) : dial(this.address, this.#settings, hooks);
   }

@@ -1,6 +1,6 @@
 // A connection attempt may hang for as long as a release is retried, although a new one would succeed. It must not be cut
 // short, because a slow link needs that time. So while an urgent request waits for a connection, further attempts start
-// beside it. Other requests start none: the node may be overloaded.
+// beside it. Other requests start none: the node may be overloaded. Nor does a link with little bandwidth: see slowlinks.js.
 
 import { after } from "./clock.js";
 
@@ -15,6 +15,9 @@ import { after } from "./clock.js";
 /** The time between the starts of overlapping attempts. */
 const OVERLAP_MS = 1000;
 
+/** Replaces it after the first attempt with TLS, so that a slow link has time to answer. */
+const FIRST_TLS_OVERLAP_MS = 2000;
+
 /** One more than start within the time limit of an attempt. */
 const MAX_PENDING_ATTEMPTS = 6;
 
@@ -23,13 +26,14 @@ const MAX_PENDING_ATTEMPTS = 6;
  *
  * @param {(attempt: Attempt) => Promise<Connection>} dial makes one attempt
  * @param {object} hooks
+ * @param {boolean} hooks.usesTls
  * @param {(abort: (reason: Error) => void) => void} hooks.onStart is given what ends all attempts
  * @param {() => boolean} hooks.isUrgent whether a further attempt may start
  * @param {(error: Error) => void} hooks.onFailure the oldest attempt has failed, and others go on. A younger one is not
  * reported, because callers give up after failures.
  * @returns {Promise<Connection>}
  */
-export function dialOverlapping(dial, { onStart, isUrgent, onFailure }) {
+export function dialOverlapping(dial, { usesTls, onStart, isUrgent, onFailure }) {
   return new Promise((resolve, reject) => {
     /** @type {Attempt[]} oldest first */
     let pending = [];
@@ -85,6 +89,6 @@ export function dialOverlapping(dial, { onStart, isUrgent, onFailure }) {
       reject(reason);
     });
     start();
-    stopTimer = after(OVERLAP_MS, tick);
+    stopTimer = after(usesTls ? FIRST_TLS_OVERLAP_MS : OVERLAP_MS, tick);
   });
 }

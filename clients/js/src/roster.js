@@ -32,6 +32,12 @@ export class Roster {
   failures = 0;
   /** Urgent requests that wait for a connection: see overlap.js. */
   urgentWaiters = 0;
+  /**
+   * Names of addresses: see slowlinks.js.
+   *
+   * @type {Set<string>}
+   */
+  slowLinks = new Set();
   remembered = new Remembered();
   search = new Search(this);
 
