@@ -11,6 +11,7 @@ import org.jspecify.annotations.Nullable;
 /** Keeps one connection to a configured address, and dials again when it ends. */
 final class Endpoint {
     private static final long OVERLAP = SECOND; // between the starts of overlapping dials
+    private static final long FIRST_TLS_OVERLAP = 2 * SECOND; // so that a slow link has time to answer
     private static final int MAX_OVERLAPPING = 5;
 
     final Address address;
@@ -44,7 +45,17 @@ final class Endpoint {
 
     /** Whether its dials have been pending for so long that {@link #overlap} may add one. */
     boolean isHanging() {
-        return connection != null && !connection.isOpen() && core.loop.running() - dialled >= OVERLAP && overlapping.size() < MAX_OVERLAPPING;
+        if (connection == null || connection.isOpen() || isDiallingSlowLink()) {
+            return false;
+        }
+        long now = core.loop.running();
+        boolean tooEarly = core.config.tls() != null && now - connection.dialled < FIRST_TLS_OVERLAP;
+        return !tooEarly && now - dialled >= OVERLAP && overlapping.size() < MAX_OVERLAPPING;
+    }
+
+    /** Whether a further dial would take bandwidth from a pending one. */
+    boolean isDiallingSlowLink() {
+        return connection != null && !connection.isOpen() && core.pool.slowLinks.contains(address);
     }
 
     /** Dials beside the pending dials. They go on, because a slow link needs their time. */

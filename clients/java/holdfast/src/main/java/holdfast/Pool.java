@@ -36,6 +36,7 @@ final class Pool {
 
     final List<Connection> connections = new CopyOnWriteArrayList<>();
     final List<Endpoint> endpoints = new ArrayList<>();
+    final Set<Address> slowLinks = new HashSet<>(); // see Handshake
     final Discovery discovery;
     final Dialer dialer;
     final StatusSnapshot status = new StatusSnapshot();
@@ -178,6 +179,7 @@ final class Pool {
             return;
         }
         dialer.remember(connection);
+        slowLinks.remove(connection.address);
         Endpoint endpoint = endpointOf(connection);
         boolean active = connection.welcome.active();
         if (endpoint != null) {

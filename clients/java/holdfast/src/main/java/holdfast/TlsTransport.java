@@ -14,6 +14,7 @@ import javax.net.ssl.SSLParameters;
 /** TLS over a non-blocking socket. It sends no application data before the server's certificate and name are verified. */
 final class TlsTransport extends Transport {
     private final SSLEngine engine;
+    private final Handshake handshake;
     private final Core core;
     private final Runnable resume;
     private final ByteBuffer netInput;
@@ -22,8 +23,10 @@ final class TlsTransport extends Transport {
     private boolean ended;
 
     /** {@code resume} runs on the I/O thread when the transport can go on after a task. */
-    TlsTransport(SocketChannel channel, SSLContext context, Address peer, Core core, Runnable resume) throws SSLException {
+    TlsTransport(SocketChannel channel, SSLContext context, Address peer, Handshake handshake, Core core, Runnable resume)
+            throws SSLException {
         super(channel);
+        this.handshake = handshake;
         this.core = core;
         this.resume = resume;
         engine = context.createSSLEngine(peer.host(), peer.port());
@@ -39,7 +42,9 @@ final class TlsTransport extends Transport {
     @Override
     int read(ByteBuffer input) throws IOException {
         int start = input.position();
-        ended |= channel.read(netInput) < 0;
+        int received = channel.read(netInput);
+        handshake.onRead(received);
+        ended |= received < 0;
         netInput.flip();
         while (advanceHandshake() && netInput.hasRemaining()) {
             SSLEngineResult.Status status = step(false, netInput, input);
@@ -71,6 +76,12 @@ final class TlsTransport extends Transport {
             return 0;
         }
         return engine.getHandshakeStatus() == HandshakeStatus.NEED_WRAP ? SelectionKey.OP_WRITE : super.interestOps(netOutput.hasRemaining());
+    }
+
+    @Override
+    void close() throws IOException {
+        handshake.onEnd();
+        super.close();
     }
 
     /** Does what the handshake needs, other than reading. Returns false if it has to wait. */
@@ -109,7 +120,11 @@ final class TlsTransport extends Transport {
 
     private SSLEngineResult.Status step(boolean wrap, ByteBuffer from, ByteBuffer to) throws SSLException {
         try {
-            return (wrap ? engine.wrap(from, to) : engine.unwrap(from, to)).getStatus();
+            SSLEngineResult result = wrap ? engine.wrap(from, to) : engine.unwrap(from, to);
+            if (result.getHandshakeStatus() == HandshakeStatus.FINISHED) {
+                handshake.onEnd();
+            }
+            return result.getStatus();
         } catch (RuntimeException e) { // such as that of a trust manager; it must end only this connection
             throw new SSLException(e);
         }

@@ -38,6 +38,10 @@ class Transport {
         }
     }
 
+    void close() throws IOException {
+        channel.close();
+    }
+
     /** Returns what the selector should wait for. */
     int interestOps(boolean hasOutput) {
         return SelectionKey.OP_READ | (hasOutput ? SelectionKey.OP_WRITE : 0);

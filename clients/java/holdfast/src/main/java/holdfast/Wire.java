@@ -34,7 +34,7 @@ final class Wire {
             Runnable ready = this::onReady;
             Address address = connection.address;
             Address peer = new Address(Objects.requireNonNullElse(core.config.tlsServerName(), address.host()), address.port());
-            transport = tls == null ? new Transport(channel) : new TlsTransport(channel, tls, peer, core, ready);
+            transport = tls == null ? new Transport(channel) : new TlsTransport(channel, tls, peer, new Handshake(core, address), core, ready);
             boolean connected = channel.connect(new InetSocketAddress(ip, address.port()));
             key = channel.register(core.loop.selector, connected ? SelectionKey.OP_WRITE : SelectionKey.OP_CONNECT, ready);
         } catch (IOException | RuntimeException | Error e) {
@@ -77,7 +77,7 @@ final class Wire {
 
     void close() {
         try {
-            transport.channel.close();
+            transport.close();
         } catch (IOException ignored) {
             // The descriptor is released in any case.
         }
