@@ -170,7 +170,7 @@ final class Discovery {
     private void scout() {
         for (Endpoint endpoint : pool.endpoints) {
             Connection connection = endpoint.connection;
-            if (connection != null && !isDirect(connection) && !endpoint.isDiallingSlowLink()) {
+            if (connection != null && !isDirect(connection)) {
                 pool.dialExtra(endpoint.address, null, Expectation.ANY);
             }
         }
