@@ -231,18 +231,18 @@ func TestRedirectThatLeadsNowhere(t *testing.T) {
 	ctx, standby := timeoutContext(t), s.nodes[1]
 	var wg sync.WaitGroup
 	for _, c := range []struct {
-		cmd    *exec.Cmd
-		remedy string
+		cmd            *exec.Cmd
+		target, remedy string
 	}{
-		{cliCommand(ctx, "--addr", standby.nativeAddr(), "run", "job", "--try", "--", "/bin/true"), "HOLDFAST_NATIVE_STANDBY"},
-		{cliCommand(ctx, "--addr", standby.url(), "run", "job", "--try", "--", "/bin/true"), "HOLDFAST_HTTP_STANDBY"},
-		{cliCommand(ctx, "--http", standby.url(), "ls"), "HOLDFAST_HTTP_STANDBY"},
-		{exec.CommandContext(ctx, "python3", "-c", pythonTryScript, standby.nativeAddr()), "HOLDFAST_NATIVE_STANDBY"},
-		{exec.CommandContext(ctx, "node", "--input-type=module", "-e", javascriptTryScript, standby.nativeAddr()), "HOLDFAST_NATIVE_STANDBY"},
+		{cliCommand(ctx, "--addr", standby.nativeAddr(), "run", "job", "--try", "--", "/bin/true"), closed, "HOLDFAST_NATIVE_STANDBY"},
+		{cliCommand(ctx, "--addr", standby.url(), "run", "job", "--try", "--", "/bin/true"), `node "n1"`, "HOLDFAST_HTTP_STANDBY"}, // a tunnel uses no advertised address
+		{cliCommand(ctx, "--http", standby.url(), "ls"), closed, "HOLDFAST_HTTP_STANDBY"},
+		{exec.CommandContext(ctx, "python3", "-c", pythonTryScript, standby.nativeAddr()), closed, "HOLDFAST_NATIVE_STANDBY"},
+		{exec.CommandContext(ctx, "node", "--input-type=module", "-e", javascriptTryScript, standby.nativeAddr()), closed, "HOLDFAST_NATIVE_STANDBY"},
 	} {
 		wg.Go(func() {
-			if out, err := c.cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), closed) || !strings.Contains(string(out), c.remedy) {
-				t.Errorf("%.3q: %v, want %s and %s in:\n%s", c.cmd.Args, err, closed, c.remedy, out)
+			if out, err := c.cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), c.target) || !strings.Contains(string(out), c.remedy) {
+				t.Errorf("%.3q: %v, want %s and %s in:\n%s", c.cmd.Args, err, c.target, c.remedy, out)
 			}
 		})
 	}
