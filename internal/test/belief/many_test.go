@@ -35,6 +35,7 @@ func TestManyLocksSurviveAFailover(t *testing.T) {
 		w.crash(w.activeProcess(), 3*sec)
 		peak := 0
 		for began := time.Now(); time.Since(began) < lease+sec; time.Sleep(10 * ms) {
+			synctest.Wait() // the count can be off by dozens while other goroutines start or end
 			peak = max(peak, runtime.NumGoroutine())
 		}
 		if lost := c.Status().Counters.Lost; lost != 0 || w.activeProcess().node.Status().Stats.Held != len(held) {
