@@ -1,0 +1,121 @@
+package setupcmd
+
+import (
+	"crypto/rand"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"holdfast/internal/auth"
+	"holdfast/internal/explain"
+	"holdfast/internal/parse"
+)
+
+// The files that are named in more than one place.
+const (
+	caCertFile     = "ca.crt"
+	caKeyFile      = "ca.key"
+	secretFile     = "cluster-secret"
+	tokensFile     = "tokens"
+	adminTokenFile = "admin.token"
+	adminEnvFile   = "admin.env"
+	nodeCertFile   = "node.crt"
+	nodeKeyFile    = "node.key"
+)
+
+// clusterFiles are the files beside the nodes' folders.
+var clusterFiles = []string{caCertFile, caKeyFile, secretFile, tokensFile, adminTokenFile, adminEnvFile}
+
+// cluster describes a new cluster. dir is absolute.
+type cluster struct {
+	dir      string
+	nodes    []node
+	maxLease time.Duration
+}
+
+// files generates the content of the cluster's folder. The nodes' folders get no copy of the tokens
+// file: a stale one would bring back a revoked token on a replaced machine.
+func (c cluster) files(now time.Time) ([]file, error) {
+	ca, caPair, err := newAuthority(now)
+	if err != nil {
+		return nil, err
+	}
+	adminToken, adminEntry, err := auth.New("admin", []string{"operate"}, nil)
+	if err != nil {
+		return nil, err
+	}
+	secret := rand.Text() + "\n"
+	files := []file{
+		{caCertFile, caPair.cert, public},
+		{caKeyFile, caPair.key, private},
+		{secretFile, secret, private},
+		{tokensFile, adminEntry + "\n", private},
+		{adminTokenFile, adminToken + "\n", private},
+		{adminEnvFile, c.adminEnv(), private},
+	}
+	for _, n := range c.nodes {
+		pair, err := ca.newNodePair(n, now)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files,
+			file{n.name, "", folder},
+			file{filepath.Join(n.name, "env"), c.nodeEnv(n), private},
+			file{filepath.Join(n.name, caCertFile), caPair.cert, public},
+			file{filepath.Join(n.name, nodeCertFile), pair.cert, public},
+			file{filepath.Join(n.name, nodeKeyFile), pair.key, private},
+			file{filepath.Join(n.name, secretFile), secret, private})
+	}
+	return files, nil
+}
+
+const nodeEnvFormat = `# Settings of holdfastd, for /etc/holdfast/env. Only HOLDFAST_NODE differs between the nodes.
+HOLDFAST_NODE=%s
+# The first node that is up becomes the active one.
+HOLDFAST_PEERS=%s
+HOLDFAST_CLUSTER_MODE=raft
+HOLDFAST_CLUSTER_SECRET_FILE=/etc/holdfast/cluster-secret
+HOLDFAST_DATA_DIR=/var/lib/holdfast
+
+# A longer lease is refused. If most nodes lose their disks, no lock can be granted for this long.
+HOLDFAST_MAX_LEASE=%s
+
+# Log every hold and wait that ends. On a busy cluster, list only the key prefixes that matter.
+HOLDFAST_AUDIT_PREFIXES=*
+
+# Listen on all interfaces.
+HOLDFAST_NATIVE_ADDR=:7620
+HOLDFAST_HTTP_ADDR=:7621
+# Standbys forward HTTP requests, because most clients drop their auth token at a redirect.
+HOLDFAST_HTTP_STANDBY=forward
+
+HOLDFAST_TOKENS_FILE=/etc/holdfast/tokens
+HOLDFAST_TLS_CERT=/etc/holdfast/node.crt
+HOLDFAST_TLS_KEY=/etc/holdfast/node.key
+HOLDFAST_TLS_CA=/etc/holdfast/ca.crt
+`
+
+func (c cluster) nodeEnv(self node) string {
+	var peers []string
+	for _, n := range c.nodes {
+		peers = append(peers, fmt.Sprintf("%s=https://%s:%d", n.name, n.bracketedHost(), parse.HTTPPort))
+	}
+	return fmt.Sprintf(nodeEnvFormat, self.name, strings.Join(peers, ","), explain.ShortDuration(c.maxLease))
+}
+
+const adminEnvFormat = `# For the operator's shell: . ./admin.env
+# Correct the two paths if you move this folder.
+export HOLDFAST_ADDRS=%s
+export HOLDFAST_TLS_CA=%s
+export HOLDFAST_AUTH_TOKEN_FILE=%s
+`
+
+func (c cluster) adminEnv() string {
+	var hosts []string
+	for _, n := range c.nodes {
+		hosts = append(hosts, n.bracketedHost())
+	}
+	return fmt.Sprintf(adminEnvFormat, quote(strings.Join(hosts, ",")),
+		quote(filepath.Join(c.dir, caCertFile)), quote(filepath.Join(c.dir, adminTokenFile)))
+}

@@ -1,0 +1,117 @@
+package setupcmd
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"holdfast/internal/parse"
+)
+
+// The sizes of a Raft cluster that the server accepts.
+const (
+	minNodes = 3
+	maxNodes = 8
+)
+
+var (
+	// A node's name is also that of its folder, so this is stricter than the server.
+	nodeNamePattern = regexp.MustCompile(`^\w[\w.-]{0,62}$`)
+	dnsLabelPattern = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	numberPattern   = regexp.MustCompile(`^(\d+|0x[0-9a-f]*)$`)
+)
+
+// node is a member of the cluster. host is a DNS name in lower case, or an IP address without brackets.
+type node struct{ name, host string }
+
+// bracketedHost returns the host as it is written before a port.
+func (n node) bracketedHost() string {
+	if strings.Contains(n.host, ":") {
+		return "[" + n.host + "]"
+	}
+	return n.host
+}
+
+func (n node) isLoopback() bool {
+	ip, _ := netip.ParseAddr(n.host) // the zero address is not a loopback address
+	return ip.IsLoopback() || n.host == "localhost"
+}
+
+// parseNodes reads NAME=HOST arguments.
+func parseNodes(args []string) (nodes []node, err error) {
+	for _, arg := range args {
+		n, err := parseNode(arg)
+		if err != nil {
+			return nil, err
+		}
+		for _, other := range nodes {
+			switch {
+			case strings.EqualFold(other.name, n.name): // some file systems ignore case
+				return nil, fmt.Errorf("the name %s is given twice", n.name)
+			case other.host == n.host:
+				return nil, fmt.Errorf("%s and %s have the same host; each node needs a machine of its own", other.name, n.name)
+			case other.isLoopback() != n.isLoopback():
+				return nil, fmt.Errorf("only one of %s and %s is a loopback address, so the nodes could not reach each other", other.host, n.host)
+			}
+		}
+		nodes = append(nodes, n)
+	}
+	switch {
+	case len(nodes) == 0:
+		return nil, errors.New("NAME=HOST is missing: name the nodes of a new cluster, or add --renew for new certificates")
+	case len(nodes) < minNodes:
+		return nil, fmt.Errorf("a cluster needs at least %d nodes to tolerate a failure, not %d", minNodes, len(nodes))
+	case len(nodes) > maxNodes:
+		return nil, fmt.Errorf("a cluster has at most %d nodes, not %d", maxNodes, len(nodes))
+	}
+	return nodes, nil
+}
+
+func parseNode(arg string) (node, error) {
+	if strings.Contains(arg, "@") {
+		return node{}, fmt.Errorf("a node %w; write only NAME=HOST", parse.ErrLogin)
+	}
+	name, text, found := strings.Cut(parse.Trim(arg), "=")
+	switch {
+	case !found:
+		return node{}, fmt.Errorf("%q: write NAME=HOST, as in n1=n1.example", arg)
+	case !nodeNamePattern.MatchString(name):
+		return node{}, fmt.Errorf("%q: a name is 1 to 63 letters, digits and _.- and does not start with . or -", arg)
+	case slices.Contains(clusterFiles, strings.ToLower(name)):
+		return node{}, fmt.Errorf("%q: the name %s is that of a file in DIR", arg, name)
+	}
+	host, err := parseHost(text)
+	if err != nil {
+		return node{}, fmt.Errorf("%q: %w", arg, err)
+	}
+	return node{name, host}, nil
+}
+
+// parseHost returns the one spelling of a host that every client matches with a certificate.
+func parseHost(text string) (string, error) {
+	if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {
+		text = text[1 : len(text)-1]
+	}
+	if ip, err := netip.ParseAddr(text); err == nil {
+		if ip.Zone() != "" || !(ip.IsGlobalUnicast() || ip.IsLoopback()) {
+			return "", errors.New("other machines cannot reach a node at this IP address")
+		}
+		return ip.Unmap().String(), nil
+	}
+	host := strings.ToLower(strings.TrimSuffix(text, "."))
+	labels := strings.Split(host, ".")
+	switch {
+	case strings.ContainsAny(host, ","):
+		return "", errors.New("give each node one host, and separate the nodes with spaces")
+	case strings.ContainsAny(host, ":/"):
+		return "", errors.New("write the host without a scheme or a port")
+	case len(host) > 253 || slices.ContainsFunc(labels, func(label string) bool { return !dnsLabelPattern.MatchString(label) }):
+		return "", errors.New("the host must be an IP address, or a DNS name of letters, digits, dots and hyphens")
+	case numberPattern.MatchString(labels[len(labels)-1]):
+		return "", errors.New("the host is not a valid IP address")
+	}
+	return host, nil
+}
