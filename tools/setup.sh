@@ -10,7 +10,7 @@ needed=( # command:package
     git:git # the version in the binaries
     chromium:chromium # the dashboard's tests look at its pages in it
     fc-match:fontconfig # the pages need a font in it
-    openssl:openssl # docs/running/production.md makes certificates with it
+    openssl:openssl # docs/running/security.md makes certificates with it
     ip:iproute2 # the networks that clusters are tested in
     nft:nftables # and how they are cut
     haproxy:haproxy # clients are tested behind it

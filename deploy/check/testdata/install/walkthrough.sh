@@ -3,7 +3,7 @@
 # namespaces. They are "your machine"; each of the three nodes has a network namespace, files and a systemd of its own.
 # REPO is a repository in which a release was built.
 #
-# The page's commands run unchanged, except that scp is a local copy.
+# The page's commands run unchanged, except that scp and ssh enter the node's namespaces instead of connecting to it.
 set -euo pipefail
 here=$(dirname "$0")
 # shellcheck source=deploy/check/testdata/install/machine.sh
@@ -12,7 +12,7 @@ source "$here/machine.sh"
 prepare_machine() {
     ip link set lo up
     overlay_system
-    printf '127.0.0.1 localhost\n10.0.0.1 n1.example\n10.0.0.2 n2.example\n10.0.0.3 n3.example\n' >/etc/hosts
+    printf '127.0.0.1 localhost\n10.0.0.1 lock-a.test\n10.0.0.3 db7\n' >/etc/hosts
     # Reading the real package databases takes seconds, so the machine lists only what the package depends on.
     for dir in /var/lib/apt/lists /var/lib/dpkg /var/cache/apt; do mount -t tmpfs -o mode=755 tmpfs "$dir"; done
     mkdir /var/lib/dpkg/{info,updates}
@@ -38,9 +38,22 @@ for machine in n1 n2 n3 workstation; do
     install -d -o nobody "/srv/$machine"
     cp "${REPO:?}"/bin/release/*.deb "/srv/$machine/"
 done
-install -D /dev/stdin /srv/bin/scp <<'END'
-#!/bin/bash
-[[ $1 == -rp && $3 =~ ^root@(n[123])\.example:(.*) ]] && cp -rp "$2" "/srv/${BASH_REMATCH[1]}/${BASH_REMATCH[2]}"
+install -D -m 4755 "$(command -v nsenter)" /srv/bin/enter # only these namespaces see it
+install /dev/stdin /srv/bin/ssh <<'END'
+#!/bin/bash -eu
+if [[ $1 == -n ]]; then shift; exec </dev/null; fi
+declare -A nodes=([root@lock-a.test]=n1 [root@10.0.0.2]=n2 [root@db7]=n3)
+exec enter --target "$(<"/srv/${nodes[$1]}.pid")" --net --mount --pid --setuid 0 --setgid 0 env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin bash -c "${*:2}"
+END
+# As with scp, a new file gets the mode of its source, and an existing one keeps its mode and owner.
+install /dev/stdin /srv/bin/scp <<'END'
+#!/bin/bash -eu
+target=${!#}
+login=$(tr -d '[]' <<<"${target%:*}")
+for file in "${@:1:$#-1}"; do
+    path=${target##*:}/${file##*/}
+    ssh "$login" "[ -e $path ] || install -m $(stat -c %a "$file") /dev/null $path; cat >$path" <"$file"
+done
 END
 
 mkfifo /srv/power
@@ -68,6 +81,17 @@ as_user() {
     # shellcheck disable=SC2016 # for the inner shell
     setpriv --reuid nobody --regid nogroup --clear-groups env -i -C /srv/workstation HOME=/srv/workstation PATH=/srv/bin:/usr/bin:/bin:/usr/local/bin \
         timeout 120 bash -aeuo pipefail -c 'if [[ -e ~/.state ]]; then source ~/.state; cd "$PWD"; fi; eval "$1"; export -p | grep "^declare -x " >~/.state' bash "$1" {power}>&-
+}
+
+# Every node comes to serve the certificate that is in its folder, without a signal.
+expect_renewed_certificates() {
+    for n in 1 2 3; do
+        for ((tries = 0; ; tries++)); do
+            if openssl s_client -connect "10.0.0.$n:7621" </dev/null 2>/dev/null | openssl x509 | cmp -s - "/srv/workstation/cluster/n$n/node.crt"; then break; fi
+            ((tries < 150)) || { echo "n$n keeps its old certificate" >&2; exit 1; }
+            sleep 0.2
+        done
+    done
 }
 
 # shellcheck disable=SC1090 # made by the test

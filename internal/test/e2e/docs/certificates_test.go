@@ -23,6 +23,11 @@ for n in n1 n2 ann; do
 done
 `
 
+// opensslCA creates a CA as the manual did before holdfast setup.
+const opensslCA = `
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 3650 -subj "/CN=Holdfast CA" -addext keyUsage=critical,keyCertSign -keyout ca.key -out ca.crt
+`
+
 // Python 3.13 and later verify certificates strictly, and so refuse some that Go accepts.
 func TestPythonAcceptsDocumentedCertificates(t *testing.T) {
 	t.Parallel()
@@ -31,22 +36,25 @@ func TestPythonAcceptsDocumentedCertificates(t *testing.T) {
 	// The commands must work with the system's OpenSSL, and with the current one that comes with Python.
 	for name, path := range map[string]string{"system": "PATH=" + os.Getenv("PATH"), "current": python.PathEnv(t)} {
 		t.Run(name+" OpenSSL", func(t *testing.T) {
-			create := blockWith(t, "docs/running/production.md", "openssl req") + blockWith(t, "docs/running/security.md", "openssl req")
+			setup := shellQuote(harness.Holdfast.Path()) + " setup "
+			create := setup + ". a=a.example b=b.example c=c.example\n" + blockWith(t, "docs/running/security.md", "ann.crt")
 			newSite := func(t *testing.T, commands string) certificateSite {
 				s := certificateSite{t: t, dir: t.TempDir(), path: path, python: python.Program(t, "python3")}
 				s.run(commands)
 				return s
 			}
-			t.Run("production.md and security.md", func(t *testing.T) {
-				s := newSite(t, create)
-				s.dir += "/holdfast-setup"
+			t.Run("security.md", func(t *testing.T) {
+				s := newSite(t, create+blockWith(t, "docs/running/security.md", "n1/node.crt"))
 				node := s.startNode("n1/node")
-				s.expectLock(node, "n1.example", "ca.crt", "n2/node")
+				s.expectLock(node, "n1.example", "ca.crt", "b/node")
 				s.expectLock(node, "n1.example", "ca.crt", "ann")
+			})
+			t.Run("renewed after OpenSSL", func(t *testing.T) {
+				s := newSite(t, opensslCA+blockWith(t, "docs/running/security.md", "n1/node.crt")+setup+". --renew")
+				s.expectLock(s.startNode("n1/node"), "n1.example", "ca.crt", "n1/node")
 			})
 			t.Run("kubernetes.md", func(t *testing.T) {
 				s := newSite(t, create+"kubectl() { :; }\n"+blockWith(t, "docs/running/kubernetes.md", "openssl req"))
-				s.dir += "/holdfast-setup"
 				s.expectLock(s.startNode("tls"), "holdfast.locks.svc", "ca.crt", "ann")
 			})
 			t.Run("an earlier CA", func(t *testing.T) {

@@ -27,7 +27,7 @@ var testedElsewhere = map[string]string{
 	"make run        # a node to try things with":                                                              "TestReadmeCommands",
 	"holdfast conformance -- python3 driver.py":                                                                "the clients' own tests",
 	"# In the directory with ca.crt and ca.key":                                                                "cmd/server, TestCertificateCommands",
-	"# In holdfast-setup, which has ca.crt and ca.key":                                                         "cmd/server, TestRenewalCommands",
+	"# In the directory with your CA's ca.crt and ca.key":                                                      "cmd/server, TestCertificateCommands",
 	"HOLDFAST_NATIVE_ADDR=127.0.0.1:0 HOLDFAST_HTTP_ADDR=127.0.0.1:0 holdfastd":                                "every test of cmd/server",
 	"go get $REPOSITORY/client@latest                # the client, which has no dependencies":                  "deploy/check, TestInstall/go",
 	"go mod edit -require holdfast@v0.0.0 -replace holdfast=$REPOSITORY@$COMMIT && go mod tidy":                "deploy/check, TestInstall/go",
@@ -41,9 +41,9 @@ var testedElsewhere = map[string]string{
 	"make demo":                      "deploy/check, TestDemo",
 	"make image":                     "deploy/check, TestImageWithoutConfiguration",
 	"make install":                   "deploy/check, TestInstall and TestSystemdUnit",
-	"install -d -o holdfast -g holdfast -m 700 /var/lib/holdfast": "deploy/check, TestInstall/systemd",
-	"systemctl stop holdfastd && rm -f /var/lib/holdfast/journal": "deploy/check, TestInstall/systemd",
-	"docker compose -f deploy/docker-compose.yml up -d --build":   "deploy/check, TestComposeNeedsNoEnvironment",
+	"holdfastd check-service && systemctl enable holdfastd && systemctl restart holdfastd": "deploy/check, TestInstall/systemd",
+	"systemctl stop holdfastd && rm -f /var/lib/holdfast/journal":                          "deploy/check, TestInstall/systemd",
+	"docker compose -f deploy/docker-compose.yml up -d --build":                            "deploy/check, TestComposeNeedsNoEnvironment",
 }
 
 // codeBlock is one fenced code block of a page.

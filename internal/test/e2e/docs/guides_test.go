@@ -74,7 +74,7 @@ func followCron(t *testing.T, r *reader) {
 	r.startCluster("--scope lock --prefix jobs/")
 	r.installJobs("sync-orders")
 	variables, line, _ := strings.Cut(r.block("PATH=", "/usr/local/bin", r.dir+":"+filepath.Dir(harness.Holdfast.Path()),
-		"n1.example,n2.example,n3.example", strings.Join(r.hosts, ","), "/etc/jobs/ca.crt", r.ca.File, "/etc/jobs", r.dir), "*/5 * * * * ")
+		"n1.example,n2.example,n3.example", strings.Join(r.hosts, ","), "/etc/jobs", r.dir), "*/5 * * * * ")
 	if !strings.HasSuffix(readFile(t, repoRoot+"/examples/cron/crontab"), line) {
 		t.Error("the job differs from that of examples/cron/crontab")
 	}
@@ -231,14 +231,17 @@ func followReadersAndWriter(_ *testing.T, r *reader) {
 
 func followCIPipeline(t *testing.T, r *reader) {
 	harness.Need(t, "haproxy")
-	r.start(r.block("holdfast token", "/etc/holdfast", r.dir)).expectExit(0)
+	r.start(r.block("holdfast token")).expectExit(0)
 	r.startCluster("--scope read", strings.Fields(r.block("HOLDFAST_BASE_PATH", "10.0.0.9", "127.0.0.1"))...)
 
 	front := harness.ReserveHost(t)
-	pair := r.ca.Issue(t, certstest.Valid, front)
+	frontCA := certstest.New(t, "front")
+	pair := frontCA.Issue(t, certstest.Valid, front)
+	r.writeFile("both.crt", readFile(t, frontCA.File)+readFile(t, r.dir+"/ca.crt"))
+	r.env = append(r.env, "HOLDFAST_TLS_CA="+r.dir+"/both.crt")
 	r.writeFile("locks.pem", readFile(t, pair.Cert)+readFile(t, pair.Key))
-	bind, servers, _ := strings.Cut(r.block("bind ", ":443", front+":8443", "/etc/haproxy/ca.crt", r.ca.File, "/etc/haproxy", r.dir,
-		"n1.example:", r.hosts[0]+":", "n2.example:", r.hosts[1]+":", "n3.example:", r.hosts[2]+":"), "\n")
+	bind, servers, _ := strings.Cut(r.block("bind ", ":443", front+":8443", "/etc/haproxy", r.dir,
+		"n1.example:", r.hosts[0]+":", "n2.example:", r.hosts[1]+":", "n3.example:", r.hosts[2]+":", ".example", ""), "\n") // as the page says for IP addresses
 	config := regexp.MustCompile(`bind .*`).ReplaceAllString(readFile(t, repoRoot+"/examples/proxy/haproxy.cfg"), bind)
 	r.writeFile("haproxy.cfg", regexp.MustCompile(`( +server n\d .*\n)+`).ReplaceAllString(config, servers))
 	r.start("haproxy -db -n 200 -f haproxy.cfg").expect("is DOWN").expect("is DOWN") // the standbys

@@ -14,7 +14,6 @@ import (
 	"syscall"
 	"testing"
 
-	"holdfast/internal/certs/certstest"
 	"holdfast/internal/test/harness"
 )
 
@@ -26,7 +25,6 @@ type reader struct {
 	dir    string       // the working directory, which is also in PATH
 	env    []string
 
-	ca    *certstest.Authority
 	hosts []string
 	nodes []*harness.Server
 }
@@ -69,25 +67,27 @@ func (r *reader) installJobs(names ...string) {
 	}
 }
 
-// startCluster starts three nodes as in the production walkthrough: in Raft mode, with TLS and auth
-// tokens. The reader's token gets the given flags of holdfast token.
+// startCluster starts the three nodes that holdfast setup configures, as the production walkthrough
+// does. The reader's token gets the given flags of holdfast token.
 func (r *reader) startCluster(tokenFlags string, settings ...string) {
-	r.start("holdfast token admin --scope operate --file tokens >admin.token; holdfast token jobs --file tokens " + tokenFlags + " >jobs.token").expectExit(0)
-	r.ca = certstest.New(r.t, "ca")
-	c := harness.NewCluster(r.t, 3, "HOLDFAST_CLUSTER_MODE=raft", "HOLDFAST_TOKENS_FILE="+r.dir+"/tokens", "HOLDFAST_TLS_CA="+r.ca.File)
-	c.Scheme = "https"
-	for _, n := range c.Nodes {
-		host := harness.ReserveHost(r.t)
-		r.hosts = append(r.hosts, host)
-		n.NativeAddr, n.HTTPAddr = host, host // on the default ports
-		n.PeerAddr = host + ":7621"
-		pair := r.ca.Issue(r.t, certstest.Valid, host, n.Name+".example")
-		n.Env = append([]string{"HOLDFAST_DATA_DIR=" + r.t.TempDir(), "HOLDFAST_TLS_CERT=" + pair.Cert, "HOLDFAST_TLS_KEY=" + pair.Key}, settings...)
+	setup := "holdfast setup cluster"
+	for i := range 3 {
+		r.hosts = append(r.hosts, harness.ReserveHost(r.t))
+		setup += fmt.Sprintf(" n%d=%s", i+1, r.hosts[i])
 	}
-	r.nodes = c.Start(r.t)
-	r.env = append(r.env, "HOLDFAST_ADDRS="+strings.Join(r.hosts, ","), "HOLDFAST_TLS_CA="+r.ca.File, "HOLDFAST_AUTH_TOKEN_FILE="+r.dir+"/jobs.token")
+	r.start(setup + "; cat cluster/tokens >>tokens; cp cluster/admin.token cluster/ca.crt .").expectExit(0)
+	r.start("holdfast token jobs --file tokens " + tokenFlags + " >jobs.token").expectExit(0)
+	for i, host := range r.hosts {
+		folder := fmt.Sprintf("%s/cluster/n%d", r.dir, i+1)
+		onThisMachine := strings.NewReplacer("/etc/holdfast/tokens", r.dir+"/tokens", "/etc/holdfast", folder, "/var/lib/holdfast", r.t.TempDir(), "ADDR=:", "ADDR="+host+":")
+		generated := settingPattern.FindAllString(onThisMachine.Replace(readFile(r.t, folder+"/env")), -1)
+		r.nodes = append(r.nodes, harness.StartServer(r.t, harness.Holdfastd, slices.Concat(generated, []string{harness.LongFailureTimeout}, settings)...))
+	}
+	r.env = append(r.env, "HOLDFAST_ADDRS="+strings.Join(r.hosts, ","), "HOLDFAST_TLS_CA="+r.dir+"/ca.crt", "HOLDFAST_AUTH_TOKEN_FILE="+r.dir+"/jobs.token")
 	r.awaitOutput(asAdmin+"member can-stop n1", "n1 can stop")
 }
+
+var settingPattern = regexp.MustCompile(`(?m)^HOLDFAST_.*`)
 
 const asAdmin = "holdfast --auth-token-file admin.token "
 
