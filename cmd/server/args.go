@@ -25,7 +25,8 @@ func settingFlags(sources *config.Sources) *pflag.FlagSet {
 	return fs
 }
 
-// parseArgs returns the command: "serve", "check-config", "healthcheck", "init", "check-env", "test-server", "version" or "help".
+// parseArgs returns the command: "serve", "check-config", "healthcheck", "init", "check-env", "check-service",
+// "test-server", "version" or "help".
 func parseArgs(args []string) (command string, sources config.Sources, err error) {
 	fs := settingFlags(&sources)
 	check := fs.Bool("check-config", false, "")
@@ -48,14 +49,14 @@ func parseArgs(args []string) (command string, sources config.Sources, err error
 		command = "version"
 	case *check:
 		command = "check-config"
-	case slices.Contains([]string{"healthcheck", "init", "check-env", "test-server", "version", "help"}, fs.Arg(0)):
+	case slices.Contains([]string{"healthcheck", "init", "check-env", "check-service", "test-server", "version", "help"}, fs.Arg(0)):
 		command, rest = rest[0], rest[1:]
 	}
 	if *showHelp {
 		command = "help"
 	}
-	if command == "test-server" && fs.NFlag() > 0 {
-		err = errors.New("test-server takes no flags")
+	if (command == "test-server" || command == "check-service") && fs.NFlag() > 0 {
+		err = fmt.Errorf("%s takes no flags", command)
 	}
 	if len(rest) > 0 { // also beside -h, or "healthcheck -h HOST" would pass
 		name, _, assigns := strings.Cut(rest[0], "=")

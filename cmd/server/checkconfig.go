@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -14,21 +15,29 @@ import (
 // report. It returns the exit code.
 func checkConfig(s *config.Settings, stdout, stderr io.Writer) int {
 	s.Print(stdout)
-	var logged strings.Builder
-	logs := logging.New(&logged, "text", string(s.Node))
-	logs.SetLevel("warn")
-	if err := daemon.Check(s, logs); err != nil {
-		s.Problems = append(s.Problems, err.Error())
-	}
-	for line := range strings.Lines(logged.String()) {
-		_, message, _ := strings.Cut(line, " msg=")
-		s.Warnings = append(s.Warnings, "a start would log "+strings.TrimSpace(message))
-	}
+	predictStart(s, true)
 	s.PrintProblems(stderr)
 	if len(s.Problems) > 0 {
 		return exitUsage
 	}
 	return exitOK
+}
+
+// predictStart adds to s the warnings and problems that a start would find after loading it.
+func predictStart(s *config.Settings, withDataDir bool) {
+	var logged strings.Builder
+	logs := logging.New(&logged, "text", string(s.Node))
+	logs.SetLevel("warn")
+	daemon.CheckSettings(s, logs)
+	if withDataDir {
+		if err := daemon.CheckDataDir(s, logs); err != nil {
+			s.Problems = append(s.Problems, err.Error())
+		}
+	}
+	for line := range strings.Lines(logged.String()) {
+		_, message, _ := strings.Cut(line, " msg=")
+		s.Warnings = append(s.Warnings, "a start would log "+strings.TrimSpace(message))
+	}
 }
 
 // checkEnv implements check-env, which validates the environment file before the systemd service
@@ -38,7 +47,11 @@ func checkEnv(file string, stderr io.Writer) int {
 		fmt.Fprintln(stderr, "holdfastd: check-env needs --config FILE")
 		return exitUsage
 	}
-	if err := config.CheckSystemdFile(file); err != nil {
+	env, err := config.ReadSystemdFile(file)
+	for _, warning := range env.Warnings {
+		fmt.Fprintln(stderr, "holdfastd: warning:", warning)
+	}
+	if err := cmp.Or(err, env.Problem); err != nil {
 		fmt.Fprintln(stderr, "holdfastd:", err)
 		return exitUsage
 	}

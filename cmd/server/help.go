@@ -16,7 +16,8 @@ Usage:
   holdfastd [flags] --check-config   Print the effective configuration, and what a start would report
   holdfastd [flags] healthcheck      Exit with 0 if the local node is ready, otherwise with 1
   holdfastd init --config FILE       Create FILE with a random cluster secret, unless it exists
-  holdfastd check-env --config FILE  Exit with 2 if systemd's EnvironmentFile= would drop a line of FILE
+  holdfastd check-service            Exit with 2 if the systemd service would not start; run it as root
+  holdfastd check-env --config FILE  Exit with 2 if systemd's EnvironmentFile= would misread a line of FILE
   holdfastd test-server              Run a node for a client's test helper; see docs/reference/testing.md
   holdfastd --version                Print the version
   holdfastd --help                   Print this help

@@ -51,6 +51,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return initConfig(sources.File(), stdout, stderr)
 	case "check-env":
 		return checkEnv(sources.File(), stderr)
+	case "check-service":
+		return checkService(ctx, stdout, stderr)
 	case "test-server":
 		ignoreSIGPIPE()
 		if err := testserver.Run(version, os.Stdin, stdout, stderr); err != nil {
@@ -64,6 +66,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 
 	sources.Memory = memoryLimit
+	sources.Systemd, sources.PrivateTmp = os.Getenv("INVOCATION_ID") != "", hasPrivateTmp()
 	s := config.Load(sources)
 	switch command {
 	case "check-config":

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"math"
 	"os"
 	"runtime"
@@ -26,6 +27,12 @@ func ensureTwoThreads() {
 	if runtime.GOMAXPROCS(0) == 1 && os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(2)
 	}
+}
+
+// hasPrivateTmp reports whether systemd's PrivateTmp= applies to this process.
+func hasPrivateTmp() bool {
+	mounts, _ := os.ReadFile("/proc/self/mountinfo") // only Linux has it
+	return bytes.Contains(mounts, []byte("/systemd-private-"))
 }
 
 // memoryLimit is the cgroup's limit in bytes, or 0. Only main sets it, so tests of run do not depend on their machine.

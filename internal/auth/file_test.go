@@ -94,12 +94,14 @@ func TestReadFile(t *testing.T) {
 }
 
 func TestPrefixWarnings(t *testing.T) {
-	got := PrefixWarnings([]string{"a/", "a/*", "a,b", "a b", "a ", "a\ufffd"})
+	got := PrefixWarnings([]string{"a/", "a/*", "a,b", "a b", "a ", "a\ufffd", "$TEAM/", "'a/'", "a$", "{a}#1"})
 	want := []string{
 		`prefix "a/*" is matched literally: * is not a wildcard; a prefix already covers every key that starts with it`,
 		`prefix "a,b" is matched literally: a comma does not separate prefixes; give --prefix once for each`,
 		`prefix "a " is matched literally: the white space is part of it`,
 		"prefix \"a\ufffd\" is matched literally: it has a replacement character; save the file as UTF-8",
+		`prefix "$TEAM/" is matched literally: variables and commands are not expanded`,
+		`prefix "'a/'" is matched literally: the quotes are part of it`,
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q", got)

@@ -40,9 +40,8 @@ func TestClusterRelations(t *testing.T) {
 		"start grace": {[]string{"HOLDFAST_START_GRACE=2s", "HOLDFAST_SUSPICION=2s"}, []string{
 			"HOLDFAST_START_GRACE: 2s is not longer than HOLDFAST_SUSPICION (2s)"}},
 		"raft": {[]string{remotePeersEnv, clusterSecretEnv, "HOLDFAST_NODE=n1", "HOLDFAST_CLUSTER_MODE=raft", "HOLDFAST_DATA_DIR=/data"}, nil},
-		"raft with the unit's journal": {[]string{remotePeersEnv, clusterSecretEnv, "HOLDFAST_NODE=n1", "HOLDFAST_CLUSTER_MODE=raft", "HOLDFAST_DATA_DIR=/data", "HOLDFAST_JOURNAL=interval"}, []string{
-			"HOLDFAST_JOURNAL: applies to priority mode only: unset it, because in Raft mode every response waits for fsync on a majority; " +
-				"the systemd unit sets it unless /etc/holdfast/env has the line HOLDFAST_JOURNAL="}},
+		"raft with a journal": {[]string{remotePeersEnv, clusterSecretEnv, "HOLDFAST_NODE=n1", "HOLDFAST_CLUSTER_MODE=raft", "HOLDFAST_DATA_DIR=/data", "HOLDFAST_JOURNAL=interval"}, []string{
+			"HOLDFAST_JOURNAL: applies to priority mode only: unset it, because in Raft mode every response waits for fsync on a majority"}},
 		"raft alone": {[]string{"HOLDFAST_CLUSTER_MODE=raft", "HOLDFAST_REPLICATION=ack"}, []string{
 			"HOLDFAST_PEERS: lists 0 nodes; HOLDFAST_CLUSTER_MODE=raft needs at least 3",
 			"HOLDFAST_DATA_DIR: is required with HOLDFAST_CLUSTER_MODE=raft: give each node a persistent directory of its own",

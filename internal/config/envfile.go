@@ -32,7 +32,7 @@ type assignment struct {
 
 // readConfigFile returns the settings in the --config file, if one is given.
 func (s *Settings) readConfigFile(name string) sourceLayer {
-	l := sourceLayer{"config " + name, map[string]string{}}
+	l := sourceLayer{sourceConfigPrefix + name, map[string]string{}}
 	if name == "" {
 		return l
 	}

@@ -39,6 +39,7 @@ func Load(sources Sources) *Settings {
 		s.checkClientSettings(l)
 	}
 	s.checkOverrides(layers[1], layers[2])
+	s.dropUnitJournal()
 	s.deriveDefaults()
 	s.checkRelations()
 	return s

@@ -28,6 +28,8 @@ func (s *Settings) checkRelations() {
 			"before its holder notices the loss: set at least 1s, or use fencing tokens", s.ReattachGrace)
 	}
 	s.checkSecretsAreNotPaths()
+	s.checkShellSyntax()
+	s.checkPrivateTmp()
 	s.checkTokens()
 	if s.AutoReload == "true" && s.TokensFile == "" && s.lookup("HOLDFAST_AUTH_TOKEN").file == "" {
 		s.addWarning("HOLDFAST_AUTO_RELOAD", "has no effect without HOLDFAST_AUTH_TOKEN_FILE or HOLDFAST_TOKENS_FILE")

@@ -12,10 +12,12 @@ import (
 	"holdfast/internal/parse"
 )
 
-// Sources holds the inputs of Load other than the environment: flags, the --config file and the
-// memory limit. The zero value has none.
+// Sources holds the inputs of Load other than the environment: flags, the --config file and
+// facts about the process. The zero value has none.
 type Sources struct {
-	Memory int64 // the process's memory limit in bytes; 0 if there is none
+	Memory     int64 // the process's memory limit in bytes; 0 if there is none
+	Systemd    bool  // the process is a systemd service
+	PrivateTmp bool  // its temporary directories are emptied when it stops
 
 	reloading  bool // for a node that is already running
 	configFile string
@@ -31,7 +33,10 @@ type sourceLayer struct {
 	values map[string]string
 }
 
-const sourceEnvironment = "environment"
+const (
+	sourceEnvironment  = "environment"
+	sourceConfigPrefix = "config "
+)
 
 // AddFlags defines --config and a flag for every setting. A secret has only its -file flag, because other users of the
 // machine can read a command line.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -20,34 +21,90 @@ const (
 
 var (
 	// systemdEntryPattern captures a comment, or a name and the rest of its assignment.
-	systemdEntryPattern      = regexp.MustCompile(`(?s)[ \t\r\n]*(?:([#;]` + systemdLineRestExpr + `)|([^=\r\n]*)(=[ \t]*(?:` + systemdQuotedExpr + `[ \t]*)*` + systemdLineRestExpr + `)?)`)
-	systemdNamePattern       = regexp.MustCompile(`^[A-Za-z_]\w*[ \t]*$`)
-	bomCommentPattern        = regexp.MustCompile(`^\x{feff}[ \t]*([#;]|$)`)
-	settingInValuePattern    = regexp.MustCompile(`HOLDFAST_\w+[ \t]*=`)
-	settingOnNextLinePattern = regexp.MustCompile(`[\r\n][ \t]*(export[ \t]+)?HOLDFAST_`)
-	authSettingPattern       = regexp.MustCompile(`^(\w*)(AUTH_TOKEN(?:_FILE)?|TOKENS_FILE)[ \t]*$`)
+	systemdEntryPattern        = regexp.MustCompile(`(?s)[ \t\r\n]*(?:([#;]` + systemdLineRestExpr + `)|([^=\r\n]*)(=[ \t]*(?:` + systemdQuotedExpr + `[ \t]*)*` + systemdLineRestExpr + `)?)`)
+	systemdNamePattern         = regexp.MustCompile(`^[A-Za-z_]\w*[ \t]*$`)
+	systemdQuotedPattern       = regexp.MustCompile(`(?s)^` + systemdQuotedExpr)
+	systemdLiteralPattern      = regexp.MustCompile(`^'[^']*'[ \t]*$`)
+	systemdEscapePattern       = regexp.MustCompile(`\\(?:[\r\n]|(.)|$)|[ \t]+$`) // and trailing white space
+	systemdQuotedEscapePattern = regexp.MustCompile(`\\(?:\n|(["\\$\x60]))`)
+	bomCommentPattern          = regexp.MustCompile(`^\x{feff}[ \t]*([#;]|$)`)
+	settingInValuePattern      = regexp.MustCompile(`HOLDFAST_\w+[ \t]*=`)
+	settingOnNextLinePattern   = regexp.MustCompile(`[\r\n][ \t]*(export[ \t]+)?HOLDFAST_`)
+	authSettingPattern         = regexp.MustCompile(`^(\w*)(AUTH_TOKEN(?:_FILE)?|TOKENS_FILE)[ \t]*$`)
 )
 
-// CheckSystemdFile reports the first line of an environment file that systemd would drop. systemd starts the service
-// anyway, possibly without its auth token. A missing file is no error, but a link to one is. Errors quote nothing: a line
-// could hold a secret.
-func CheckSystemdFile(name string) error {
+// SystemdFile is an environment file as systemd reads it.
+type SystemdFile struct {
+	Variables map[string]string
+
+	// Problem is a line that systemd would drop, which could leave the service without its auth token, or a secret that
+	// only a shell would expand. It quotes nothing: a line could hold a secret.
+	Problem  error
+	Warnings []string
+}
+
+// ReadSystemdFile reads an environment file. A missing file is no error, but a link to one is.
+func ReadSystemdFile(name string) (SystemdFile, error) {
 	target, _ := os.Readlink(name)
 	data, err := parse.ReadFile(name, maxFileBytes)
 	if target == os.DevNull || (target == "" && errors.Is(err, os.ErrNotExist)) {
-		return nil
+		return SystemdFile{}, nil
 	} else if err != nil {
-		return err
+		return SystemdFile{}, err
 	}
-	text, end := string(data), 0
-	for _, entry := range systemdEntryPattern.FindAllStringSubmatch(text, -1) {
-		end += len(entry[0])
-		if err := checkSystemdEntry(entry[1], entry[2], entry[3]); err != nil {
-			start := end - len(entry[1]+entry[2]+entry[3])
-			return fmt.Errorf("%s: line %d: %w", name, 1+strings.Count(text[:start], "\n"), err)
+	file := SystemdFile{Variables: map[string]string{}}
+	linesBefore := 0
+	last := map[string]assignment{} // with the values as they are written
+	for _, entry := range systemdEntryPattern.FindAllStringSubmatch(string(data), -1) {
+		linesBefore += strings.Count(entry[0], "\n")
+		line := 1 + linesBefore - strings.Count(entry[1]+entry[2]+entry[3], "\n")
+		if err := checkSystemdEntry(entry[1], entry[2], entry[3]); err != nil && file.Problem == nil {
+			file.Problem = fmt.Errorf("%s: line %d: %w", name, line, err)
+		}
+		if entry[3] != "" && systemdNamePattern.MatchString(entry[2]) {
+			a := assignment{line, strings.TrimSpace(entry[2]), strings.TrimLeft(entry[3][1:], " \t")}
+			last[a.name], file.Variables[a.name] = a, unquoteSystemd(a.value)
 		}
 	}
-	return nil
+	for _, st := range settingsOf(&Config{}) {
+		file.checkShellSyntax(name, last[st.name], st.isSecret())
+		file.checkShellSyntax(name, last[st.name+"_FILE"], false)
+	}
+	return file, nil
+}
+
+func (f *SystemdFile) checkShellSyntax(file string, a assignment, secret bool) {
+	if systemdLiteralPattern.MatchString(a.value) {
+		return
+	}
+	value, where := parse.Trim(f.Variables[a.name]), fmt.Sprintf("%s: line %d: %s", file, a.line, a.name)
+	meant := value
+	if inlineCommentPattern.MatchString(a.value) { // after a closing quote, the value does not show it
+		value, meant = parse.Trim(a.value), unquoteSystemd(inlineCommentPattern.ReplaceAllString(a.value, ""))
+	}
+	if secret && !strings.HasPrefix(a.value, "'") && isOnlyExpansion(a.name, meant) {
+		f.Problem = cmp.Or(f.Problem, fmt.Errorf("%s: systemd expands no variable or command, so this text itself would be the secret; "+
+			"if the node has run with it, put all after the = in single quotes (in place of any double quotes) so that the node starts, and then rotate it; "+
+			"to read a secret from a file, set %s_FILE", where, a.name))
+	} else if warning := shellSyntaxWarning(a.name, value, secret); warning != "" {
+		f.Warnings = append(f.Warnings, where+": "+warning)
+	}
+}
+
+// unquoteSystemd returns the value of an assignment. Quotes count only before the first unquoted character.
+func unquoteSystemd(text string) (value string) {
+	for {
+		quoted := systemdQuotedPattern.FindString(text)
+		if quoted == "" {
+			return value + systemdEscapePattern.ReplaceAllString(text, "$1")
+		}
+		text = strings.TrimLeft(text[len(quoted):], " \t")
+		inside := strings.TrimSuffix(quoted[1:], quoted[:1])
+		if quoted[0] == '"' {
+			inside = systemdQuotedEscapePattern.ReplaceAllString(inside, "$1")
+		}
+		value += inside
+	}
 }
 
 func checkSystemdEntry(comment, name, value string) error {

@@ -1,19 +1,25 @@
 package config
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 )
 
+func systemdFileError(name string) error {
+	file, err := ReadSystemdFile(name)
+	return cmp.Or(err, file.Problem)
+}
+
 func TestCheckSystemdFile(t *testing.T) {
 	const token = "HOLDFAST_AUTH_TOKEN=only-for-this-test\n"
 	file := filepath.Join(t.TempDir(), "env")
-	if err := CheckSystemdFile(file); err != nil {
+	if err := systemdFileError(file); err != nil {
 		t.Errorf("a missing file: %v", err)
 	}
-	if CheckSystemdFile(filepath.Dir(file)) == nil {
+	if systemdFileError(filepath.Dir(file)) == nil {
 		t.Error("a directory was accepted")
 	}
 	for _, c := range []struct{ content, want string }{
@@ -57,7 +63,7 @@ func TestCheckSystemdFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := ""
-		if err := CheckSystemdFile(file); err != nil {
+		if err := systemdFileError(file); err != nil {
 			got = err.Error()
 		}
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) || strings.Contains(got, "only-for-this-test") {
@@ -74,8 +80,31 @@ func TestCheckSystemdFileThatIsALink(t *testing.T) {
 		if err := os.Symlink(target, link); err != nil {
 			t.Fatal(err)
 		}
-		if err := CheckSystemdFile(link); (err == nil) != accepted {
+		if err := systemdFileError(link); (err == nil) != accepted {
 			t.Errorf("a link to %s: error %v", target, err)
+		}
+	}
+}
+
+// The cases follow the parser in systemd's src/basic/env-file.c.
+func TestSystemdValues(t *testing.T) {
+	for written, want := range map[string]string{
+		"":                  "",
+		"  a b \t":          "a b",
+		"a\r":               "a",
+		"a # b":             "a # b",
+		`a\ `:               "a ",
+		`a\$b\\`:            `a$b\`,
+		"a,\\\n b":          "a, b",
+		`a"b"`:              `a"b"`,
+		`'a\' "b" c'd'`:     `a\bc'd'`,
+		`"a\"\$\n\\" # b`:   `a"$\n\# b`,
+		"\"a\\\nb\nc\"":     "ab\nc",
+		"first\nA = second": "second",
+	} {
+		file, err := ReadSystemdFile(writeTempFile(t, "A="+written+"\nB=b\n"))
+		if got := file.Variables; err != nil || len(got) != 2 || got["A"] != want {
+			t.Errorf("%q: got %q and %v, want %q", written, got, err, want)
 		}
 	}
 }

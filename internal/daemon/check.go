@@ -16,10 +16,8 @@ import (
 	"holdfast/internal/tokenmark"
 )
 
-// Check logs the warnings that a start would log, and returns the error that it would find in the
-// data directory. It runs the steps of New on a read-only view of that directory and builds no lock
-// table, so it can run beside the node.
-func Check(s *config.Settings, logs *logging.Logger) error {
+// CheckSettings logs the warnings that a start would log about certificates and listeners.
+func CheckSettings(s *config.Settings, logs *logging.Logger) {
 	d := &Daemon{cfg: s, rootLogger: logs, log: logs.Component("server")}
 	if len(s.Problems) == 0 {
 		if d.openCertificates() == nil && d.certs != nil {
@@ -27,6 +25,13 @@ func Check(s *config.Settings, logs *logging.Logger) error {
 		}
 		d.warnAboutSettings(resolve(string(s.NativeAddr)), resolve(string(s.HTTPAddr)))
 	}
+}
+
+// CheckDataDir logs the warnings and returns the error that a start would find in the data
+// directory. It runs the steps of New on a read-only view of that directory and builds no lock
+// table, so it can run beside the node.
+func CheckDataDir(s *config.Settings, logs *logging.Logger) error {
+	d := &Daemon{cfg: s, rootLogger: logs, log: logs.Component("server")}
 	if (s.Raft() && len(s.Peers) == 0) ||
 		!s.Valid("HOLDFAST_DATA_DIR", "HOLDFAST_JOURNAL", "HOLDFAST_CLUSTER_MODE", "HOLDFAST_NODE", "HOLDFAST_MAX_CLUSTER_VERSION") {
 		return nil // s.Problems says why
@@ -81,7 +86,7 @@ func (d *Daemon) warnAboutSettings(native, http net.Addr) {
 	}
 }
 
-// readOnlyDataDir is the DataDir of Check. It has only the methods that openDataDir calls.
+// readOnlyDataDir is the DataDir of CheckDataDir. It has only the methods that openDataDir calls.
 type readOnlyDataDir struct {
 	DataDir     // nil
 	path        string

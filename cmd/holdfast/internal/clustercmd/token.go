@@ -48,6 +48,9 @@ line and send the node SIGHUP.`,
 			for _, warning := range auth.PrefixWarnings(prefixes) {
 				fmt.Fprintln(a.Stderr, "holdfast: warning:", warning)
 			}
+			if hint := parse.ShellSyntaxHint(file); hint != "" {
+				fmt.Fprintf(a.Stderr, "holdfast: warning: the file name %q is used literally: %s\n", file, hint)
+			}
 			_, err = fmt.Fprintln(a.Stdout, token)
 			return err
 		},

@@ -22,16 +22,29 @@ acquire() {
     curl -sL --noproxy '*' -o /dev/null -w '%{http_code}' -H "X-Holdfast-Auth: ${2:-}" -X POST "127.0.0.1:7621/v1/acquire?key=$1&lease=600&try=true"
 }
 
-# Stopping first keeps systemd from retrying with a file that is half written.
+# restart_with SETTINGS also ends the test unless check-service predicts the result. Stopping first keeps systemd from retrying with a file that is half written.
 restart_with() {
     systemctl stop holdfastd
     printf '%b' "$1" >"$env"
-    systemctl start holdfastd
+    checked=0 started=0
+    holdfastd check-service 2>check.log || checked=$?
+    systemctl start holdfastd || started=2
+    if ((checked != started)); then cat check.log && exit 1; fi
+    return $started
+}
+
+# override DIRECTIVES replaces a drop-in of the unit.
+override() {
+    printf '[Service]\n%b\n' "$1" >/etc/systemd/system/holdfastd.service.d/override.conf
+    systemctl daemon-reload
 }
 
 mkdir /etc/systemd/system/holdfastd.service.d # there is no journald
 printf '[Service]\nStandardOutput=append:%s\n' "$log" >/etc/systemd/system/holdfastd.service.d/log.conf
 dpkg --path-include='*' --no-triggers --install "${REPO:?}"/bin/release/*.deb
+
+rm -f /usr/bin/kill # as on a minimal system
+[[ $(holdfastd check-service) == valid && ! -e /var/lib/holdfast ]]
 
 : 'The journal survives an upgrade and a restart without the file.'
 systemctl start holdfastd
@@ -61,6 +74,41 @@ for before in 'export ' '\xef\xbb\xbf' 'A=\xe9\n' 'A="\n' '# \\\n'; do
     grep "$env: line 1: systemd would" "$log"
 done
 
+: 'A secret that only a shell would expand needs single quotes.'
+# shellcheck disable=SC2016 # not to be expanded
+literal='${LOCK_SERVER_TOKEN}'
+if restart_with "HOLDFAST_AUTH_TOKEN=$literal\n"; then exit 1; fi
+restart_with "HOLDFAST_AUTH_TOKEN='$literal'\n"
+[[ $(acquire kept "$literal") == 409 ]]
+grep 'rotate it' "$log"
+
+: 'The check and the start explain the sandbox.'
+install -d -o holdfast /var/opt/holdfast /var/tmp/holdfast /run/user/holdfast
+if restart_with 'HOLDFAST_DATA_DIR=/var/opt/holdfast\n'; then exit 1; fi
+for file in check.log "$log"; do grep ReadWritePaths=/var/opt/holdfast "$file"; done
+override ReadWritePaths=/var/opt/holdfast
+restart_with 'HOLDFAST_DATA_DIR=/var/opt/holdfast\n'
+if restart_with 'HOLDFAST_DATA_DIR=/run/user/holdfast\n'; then exit 1; fi # like /home
+for file in check.log "$log"; do grep 'ReadWritePaths=/run/user/holdfast and ProtectHome=read-only' "$file"; done
+override 'ReadWritePaths=/run/user/holdfast\nProtectHome=read-only'
+restart_with 'HOLDFAST_DATA_DIR=/run/user/holdfast\n'
+restart_with 'HOLDFAST_DATA_DIR=/var/tmp/holdfast\n'
+for file in check.log "$log"; do grep 'every restart loses all locks' "$file"; done
+echo "$token" | install -m 644 /dev/stdin /var/tmp/token
+echo "$token" | install -m 600 /dev/stdin /etc/holdfast/root-only
+for bad in HOLDFAST_DATA_DIR=/var/tmp/holdfast/data HOLDFAST_AUTH_TOKEN_FILE={/var/tmp/token,/etc/holdfast/root-only} 'GOMEMLIMIT=1GiB # heap'; do
+    if restart_with "$bad\n"; then exit 1; fi
+done
+
+: 'The check follows drop-ins.'
+override 'Environment='
+if restart_with 'HOLDFAST_JOURNAL=always\n'; then exit 1; fi
+# shellcheck disable=SC2016 # for systemd
+override 'Environment="FLAGS=--data-dir %S/other"\nStateDirectory=other\nExecStart=\nExecStart=/usr/bin/holdfastd $FLAGS'
+restart_with 'HOLDFAST_DATA_DIR=/missing/data\n'
+eventually test -s /var/lib/other/journal
+override ''
+
 : 'The recipes for a cluster and for Raft mode work where the service already runs. The other two nodes run beside it.'
 restart_with ''
 chown :holdfast "$env" && chmod 640 "$env" # as packaged
@@ -70,7 +118,7 @@ block cluster HOLDFAST_PEERS= | sed 's/10.0.0.1:/127.0.0.1:/; s/10.0.0.2:762/127
 follow cluster 'systemctl enable'
 [[ $(acquire job) == 401 ]]
 follow install 'systemctl stop'
-block raft HOLDFAST_CLUSTER_MODE=raft >>"$env"
+block raft HOLDFAST_CLUSTER_MODE=raft | grep -v HOLDFAST_JOURNAL= >>"$env"
 for node in n2:763 n3:764; do
     install -d -o holdfast "/run/${node%:*}"
     systemd-run --uid holdfast --unit "${node%:*}" holdfastd --config "$env" --node "${node%:*}" \
