@@ -118,7 +118,7 @@ block cluster HOLDFAST_PEERS= | sed 's/10.0.0.1:/127.0.0.1:/; s/10.0.0.2:762/127
 follow cluster 'systemctl enable'
 [[ $(acquire job) == 401 ]]
 follow install 'systemctl stop'
-block raft HOLDFAST_CLUSTER_MODE=raft | grep -v HOLDFAST_JOURNAL= >>"$env"
+block raft HOLDFAST_CLUSTER_MODE=raft >>"$env"
 for node in n2:763 n3:764; do
     install -d -o holdfast "/run/${node%:*}"
     systemd-run --uid holdfast --unit "${node%:*}" holdfastd --config "$env" --node "${node%:*}" \
@@ -132,9 +132,10 @@ systemctl stop n2 n3 holdfastd
 : 'The service can read the tokens file and the TLS files, also on a reload.'
 rm -r /var/lib/holdfast
 follow security 'holdfast token ci'
-follow production 'openssl req'
-cd holdfast-setup
-follow security 'openssl req'
+holdfast setup cluster a=a.example b=b.example c=c.example
+cd cluster
+follow security n1/node.crt
+follow security ann.crt
 install -g holdfast -m 640 n1/* /etc/holdfast/
 restart_with "HOLDFAST_TOKENS_FILE=/etc/holdfast/tokens\n$(block security HOLDFAST_TLS_KEY=)\nHOLDFAST_TLS_CLIENT_CA=/etc/holdfast/ca.crt\n"
 holdfast token late --scope lock --file /etc/holdfast/tokens >late.token
