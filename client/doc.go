@@ -52,7 +52,8 @@
 //
 // [Client.AcquireAll] takes all of several keys or none, without deadlock.
 // [Client.TryAcquireEach] takes those that are free. Both batch their requests,
-// which is much cheaper than a goroutine per key.
+// which is much cheaper than a goroutine per key. [Client.AcquireAny] takes exactly
+// one of several keys, such as any free test device.
 //
 // # Connections
 //
