@@ -83,7 +83,7 @@ func TestRunNotAcquired(t *testing.T) {
 		{[]string{"--try", "--quiet"}, ""},
 	} {
 		o := s.startRun("job", append(c.args, "--", "echo", "ran")...).wantExit(exitNotAcquired)
-		if o.stdout != "" || o.stderr != c.stderr {
+		if message, _, _ := strings.Cut(o.stderr, `  "job" is held by holder`); o.stdout != "" || message != c.stderr {
 			t.Errorf("%v: printed %q and %q; want nothing and %q", c.args, o.stdout, o.stderr, c.stderr)
 		}
 	}

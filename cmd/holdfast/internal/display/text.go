@@ -42,6 +42,14 @@ func Text(s string) string {
 	return s
 }
 
+// Quoted is Text, but always quotes.
+func Quoted(s string) string {
+	if text := Text(s); text != s {
+		return text
+	}
+	return strconv.Quote(s)
+}
+
 // OrDash is Text, but returns a dash for an empty string.
 func OrDash(s string) string {
 	if s == "" {

@@ -11,7 +11,6 @@ import (
 
 	"holdfast/client"
 	"holdfast/cmd/holdfast/internal/cli"
-	"holdfast/cmd/holdfast/internal/discover"
 	"holdfast/cmd/holdfast/internal/display"
 	"holdfast/internal/httpapi"
 )
@@ -46,12 +45,12 @@ func (x *WaitExplainer) OnClientEvent(e client.Event) {
 	}
 }
 
-// Start explains the wait for key in the background, until stop is called.
-func (x *WaitExplainer) Start(ctx context.Context, c *client.Client, key string, warn func(string, ...any)) (stop func()) {
+// Start explains the wait for keys in the background, until stop is called.
+func (x *WaitExplainer) Start(ctx context.Context, c *client.Client, keys Keys, warn func(string, ...any)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	if !x.app.Quiet && x.flags.Wait != 0 {
-		running.Go(func() { x.explain(ctx, c, key, warn) })
+		running.Go(func() { x.explain(ctx, c, keys, warn) })
 	}
 	return func() {
 		cancel()
@@ -60,7 +59,7 @@ func (x *WaitExplainer) Start(ctx context.Context, c *client.Client, key string,
 }
 
 // explain prints each new refusal at once, and any other cause after waitMessageDelay without one.
-func (x *WaitExplainer) explain(ctx context.Context, c *client.Client, key string, warn func(string, ...any)) {
+func (x *WaitExplainer) explain(ctx context.Context, c *client.Client, keys Keys, warn func(string, ...any)) {
 	lookup := time.NewTimer(waitMessageDelay)
 	defer lookup.Stop()
 	for printed := ""; ctx.Err() == nil; {
@@ -72,44 +71,40 @@ func (x *WaitExplainer) explain(ctx context.Context, c *client.Client, key strin
 		case <-lookup.C:
 			detail = x.app.DescribeOutage(ctx, c)
 			if detail == "" {
-				detail = x.describeQueue(ctx, key)
+				detail = x.describeQueue(ctx, keys)
 			}
 		case <-ctx.Done():
 		}
-		if line := fmt.Sprintf("waiting for %q%s", key, detail); line != printed && ctx.Err() == nil {
+		if line := fmt.Sprintf("waiting for %v%s", keys, detail); line != printed && ctx.Err() == nil {
 			warn("%s", line)
 			printed = line
 		}
 	}
 }
 
-// describeQueue says who holds key and what blocks this command. It returns "" if the HTTP port is
+// describeQueue says who holds keys and what blocks this command. It returns "" if the HTTP port is
 // unreachable or the auth token may not read.
-func (x *WaitExplainer) describeQueue(ctx context.Context, key string) string {
+func (x *WaitExplainer) describeQueue(ctx context.Context, keys Keys) string {
 	ctx, cancel := context.WithTimeout(ctx, causeLookupTimeout)
 	defer cancel()
-	c, err := x.app.NewAPIClientContext(ctx, &x.app.Conn.HTTP, 0)
-	if err != nil {
+	c := x.connectReader(ctx)
+	if c == nil {
 		return ""
 	}
 	defer c.Close()
-	// A request without the read scope would show up as an auth failure in the node's log.
-	var node discover.Node
-	if c.Get(ctx, discover.Path, nil, &node) != nil || !node.MayRead {
+	if len(keys) > 1 { // a chain assumes that its owner needs every key that it waits for
+		return listHolders(ctx, c, keys)
+	}
+	lock := fetchHeld(ctx, c, keys[0])
+	if lock == nil {
 		return ""
 	}
-	var lock httpapi.Lock
-	if c.Get(ctx, "/v1/lock", url.Values{"key": {key}, "waiters": {"1"}}, &lock) != nil || len(lock.Holders) == 0 {
-		return ""
-	}
-	text := fmt.Sprintf(", held by %s for %s", display.Owner(lock.Holders[0].Owner), display.FormatSeconds(lock.Holders[0].HeldFor))
-	if lock.HoldersTotal > 1 {
-		text += " and by " + display.Pluralize(lock.HoldersTotal-1, "other")
-	} else {
+	text := ", " + describeHolders(lock)
+	if lock.HoldersTotal <= 1 {
 		text += " (" + display.DescribeLiveness(&lock.Holders[0]) + ")"
 	}
-	causes := summarizeChain(x.fetchChain(ctx, c, key))
-	if need := display.FirstWaiterNeed(&lock); len(causes) == 0 && need != "" {
+	causes := summarizeChain(x.fetchChain(ctx, c, keys[0]))
+	if need := display.FirstWaiterNeed(lock); len(causes) == 0 && need != "" {
 		causes = []string{"the first waiter, " + display.Owner(lock.Waiters[0].Owner) + ", " + need}
 	}
 	return strings.Join(append([]string{text}, causes...), "; ")

@@ -24,7 +24,7 @@ const (
 // Withdraw waits until c has cleaned up after the acquire that failed with err, because closing c would
 // leave a late grant held. It adds the outcome to err.
 func Withdraw(c *client.Client, f *Flags, signals <-chan os.Signal, err error) error {
-	confirmed := awaitCleanups(c, signals)
+	confirmed := AwaitCleanups(c, signals)
 	exit, ok := errors.AsType[*cli.ExitError](err)
 	_, interrupted := errors.AsType[*cli.SignalError](err)
 	switch {
@@ -39,9 +39,9 @@ func Withdraw(c *client.Client, f *Flags, signals <-chan os.Signal, err error) e
 	return err
 }
 
-// awaitCleanups reports whether c is known to have left nothing on the server. It waits for that until
+// AwaitCleanups reports whether c is known to have left nothing on the server. It waits for that until
 // withdrawTimeout has passed or a signal arrives.
-func awaitCleanups(c *client.Client, signals <-chan os.Signal) bool {
+func AwaitCleanups(c *client.Client, signals <-chan os.Signal) bool {
 	began, timeout := time.Now(), time.After(withdrawTimeout)
 	for c.Status().Cleanups > 0 {
 		select {

@@ -47,7 +47,7 @@ func TestOnlyALaterTerminationSignalEndsAWithdrawal(t *testing.T) {
 				signals := make(chan os.Signal, 1)
 				time.AfterFunc(at, func() { signals <- sig })
 				began := time.Now()
-				if confirmed := awaitCleanups(c, signals); confirmed || time.Since(began) != want {
+				if confirmed := AwaitCleanups(c, signals); confirmed || time.Since(began) != want {
 					t.Errorf("%s after %v: confirmed: %t, after %v; want false, after %v", cli.SignalName(sig), at, confirmed, time.Since(began), want)
 				}
 			})
@@ -115,7 +115,7 @@ func TestWithdrawalAccountsForEveryGrant(t *testing.T) {
 				<-lock.Context().Done()
 			}
 			synctest.Wait()
-			if got := awaitCleanups(c, nil); got != want {
+			if got := AwaitCleanups(c, nil); got != want {
 				t.Errorf("%s: confirmed: %t", state, got)
 			}
 		})

@@ -20,7 +20,7 @@ type runner struct {
 	app               *cli.App
 	flags             *runFlags
 	environ           []string        // see App.JobEnviron
-	keys              []string        // in the order given
+	keys              []string        // in the order given; with --or-key, only the granted one from then on
 	locks             runLocks        // in ascending order
 	lost              context.Context // ends when the first lock ends
 	reportLoss        context.CancelFunc

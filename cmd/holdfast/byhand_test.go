@@ -1,0 +1,129 @@
+//go:build unix
+
+package main
+
+import (
+	"net"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/internal/test/harness"
+)
+
+// startServerWithTokens starts a server with an auth token for each NAME=SCOPES, and returns the flag for each.
+func startServerWithTokens(t *testing.T, identities ...string) (s *testServer, as map[string]string) {
+	file := filepath.Join(t.TempDir(), "tokens")
+	as = map[string]string{}
+	for _, identity := range identities {
+		name, scopes, _ := strings.Cut(identity, "=")
+		as[identity] = "--auth-token-file=" + writeSecret(t, runCLI(t.Context(), nil, "token", name, "--scope", scopes, "--file", file).stdout)
+	}
+	return startServer(t, "HOLDFAST_TOKENS_FILE="+file, "HOLDFAST_DEFAULT_LEASE=10m"), as
+}
+
+func (o cliResult) want(t *testing.T, code int, stderrPattern string) {
+	t.Helper()
+	if o.code != code || o.stdout != "" || !regexp.MustCompile(stderrPattern).MatchString(o.stderr) {
+		t.Errorf("%+v; want exit code %d and %q", o, code, stderrPattern)
+	}
+}
+
+func TestBlockedCommandNamesTheHolders(t *testing.T) {
+	harness.Slow(t) // the lookup gives up after less than a second of real time
+	t.Parallel()
+	s, as := startServerWithTokens(t, "ci=lock,read", "blind=lock")
+	ci, blind := as["ci=lock,read"], as["blind=lock"]
+	s.mustRunCLI(ci, "acquire", "staging", "--owner", "on-call", "--value", "until 15:00\n\x1b[2J")
+	for _, owner := range []string{"r1", "r2", "r3", "r4"} {
+		s.mustRunCLI(ci, "acquire", "data", "--shared", "--owner", owner, "--value", "note")
+		s.mustRunCLI(ci, "acquire", owner)
+	}
+	const held = `held by on-call for \S+ with the value "until 15:00\\n\\x1b\[2J"`
+	for command, want := range map[string]string{
+		"acquire staging --try":                  `^holdfast: "staging" is taken\n  "staging" is ` + held + `\n$`,
+		"run staging --wait 10ms -- true":        `^holdfast: "staging" was not granted within 10ms\n  "staging" is ` + held + `\n$`,
+		"run a --also-key staging --try -- true": `^holdfast: "staging" is taken\n  "staging" is ` + held + `\n$`,
+		"acquire data --try":                     `is held (by r\d for \S+ with the value "note",? ){3}and by 1 other\n$`,
+
+		"run r1 --or-key staging --or-key r2 --or-key r3 --try -- true": `"r2" and 1 more are all taken\n  "r1" .*\n  "staging" is ` + held + `\n  "r2" .*\n$`,
+	} {
+		s.startCLI("", strings.Fields(ci+" "+command)...).wait().want(t, exitNotAcquired, want)
+		s.startCLI("", strings.Fields(ci+" -q "+command)...).wait().want(t, exitNotAcquired, `^$`)
+		s.startCLI("", strings.Fields(blind+" "+command)...).wait().want(t, exitNotAcquired, `^holdfast: .*(taken|10ms)\n$`)
+	}
+	one, pool := s.startCLI("", ci, "acquire", "staging"), s.startCLI("", ci, "run", "r1", "--or-key", "staging", "--", "true")
+	harness.Poll(t, "the messages of the long waits", func() bool {
+		return regexp.MustCompile(`^holdfast: waiting for "staging", `+held).MatchString(one.stderr.String()) &&
+			regexp.MustCompile(`^holdfast: waiting for one of "r1", "staging"\n  "r1" .*\n  "staging" is `+held).MatchString(pool.stderr.String())
+	})
+	if log := s.process.Log.Text(); strings.Contains(log, "not allowed") {
+		t.Errorf("a lookup was refused:\n%s", log)
+	}
+}
+
+func TestFailedLookupOfTheHolderChangesNothing(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	s := startServer(t)
+	s.holdLock("job")
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	for _, http := range []string{silent.Addr().String(), harness.ReserveAddr(t), s.nativeAddr} {
+		if !harness.Eventually(func() bool { // a busy machine can delay one attempt
+			began := time.Now()
+			s.runCLI("acquire", "job", "--try", "--addr", s.nativeAddr, "--http", http).want(t, exitNotAcquired, `^holdfast: "job" is taken\n$`)
+			return time.Since(began) <= time.Second
+		}) {
+			t.Errorf("a lookup at %s delays the exit by more than a second", http)
+		}
+	}
+}
+
+func TestReleaseByOwner(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, "HOLDFAST_DEFAULT_LEASE=10m")
+	share := func(owner string) string {
+		return s.mustRunCLI("acquire", "k", "--shared", "--owner", owner, "--value", "a note")
+	}
+	share("on-call")
+	first, second := share("twin"), share("twin")
+	s.runCLI("release", "k", "--owner", "on").want(t, exitLost, `no hold of your identity with the owner "on"`)
+	s.runCLI("release", "k", "--owner", "twin").want(t, exitFailure, `none was released.*\n  `+first+`, .*"a note"\n  `+second+`, `)
+	s.mustRunCLI("release", "k", first)
+	s.runCLI("release", "k", "--owner", "twin").want(t, 0, `^$`)
+	if got := s.holderOf("k").Owner; got != "on-call" {
+		t.Errorf("%s is left", got)
+	}
+	s.runCLI("release", "k", "--owner", "").want(t, exitFailure, "--owner is empty")
+	s.runCLI("release", "k", "--owner", "on-call", second).want(t, exitFailure, "TOKEN and --owner")
+	s.runCLI("release", "--owner", "on-call").want(t, exitFailure, "KEY is missing")
+	s.runCLI("release", "k").want(t, exitFailure, "TOKEN is missing")
+	if out := s.mustRunCLI("release", "k", "--owner", "on-call", "--format", "json"); !strings.Contains(out, `"released"`) {
+		t.Error(out)
+	}
+	s.runCLI("release", "k", "--owner", "on-call").want(t, exitLost, "no hold")
+}
+
+func TestReleaseByOwnerStaysWithinTheIdentity(t *testing.T) {
+	t.Parallel()
+	s, as := startServerWithTokens(t, "desk=lock", "desk=read", "ci=lock,read", "admin=operate")
+	s.mustRunCLI(as["desk=lock"], "acquire", "k", "--owner", "on-call")
+	for _, step := range []struct {
+		identity string
+		code     int
+		stderr   string
+	}{
+		{"ci=lock,read", exitLost, "no hold"},
+		{"admin=operate", exitLost, "no hold"},
+		{"desk=read", exitFailure, "lacks the lock scope"},
+		{"desk=lock", 0, "^$"},
+	} {
+		s.runCLI(as[step.identity], "release", "k", "--owner", "on-call").want(t, step.code, step.stderr)
+	}
+}

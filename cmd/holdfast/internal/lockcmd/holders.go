@@ -1,0 +1,86 @@
+package lockcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"holdfast/cmd/holdfast/internal/cli"
+	"holdfast/cmd/holdfast/internal/discover"
+	"holdfast/cmd/holdfast/internal/display"
+	"holdfast/internal/httpapi"
+)
+
+// holderLookupTimeout keeps NameHolders from delaying the exit by more than a second.
+const holderLookupTimeout = 900 * time.Millisecond
+
+// NameHolders adds the holders to an error that says that keys are taken. It returns any other error
+// unchanged, as it does if the lookup fails. Call it when the command no longer holds a key.
+func (x *WaitExplainer) NameHolders(ctx context.Context, err error) error {
+	exit, _ := errors.AsType[*cli.ExitError](err)
+	taken, _ := errors.AsType[*takenError](err)
+	if exit == nil || taken == nil || x.app.Quiet {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, holderLookupTimeout)
+	defer cancel()
+	if c := x.connectReader(ctx); c != nil {
+		defer c.Close()
+		exit.Err = fmt.Errorf("%w%s", exit.Err, listHolders(ctx, c, taken.keys))
+	}
+	return err
+}
+
+// connectReader returns a client for the HTTP port, or nil if that is unreachable or the auth token may
+// not read. A request without the read scope would show up as an auth failure in the node's log.
+func (x *WaitExplainer) connectReader(ctx context.Context) *httpapi.Client {
+	c, err := x.app.NewAPIClientContext(ctx, &x.app.Conn.HTTP, 0)
+	if err != nil {
+		return nil
+	}
+	var node discover.Node
+	if c.Get(ctx, discover.Path, nil, &node) != nil || !node.MayRead {
+		c.Close()
+		return nil
+	}
+	return c
+}
+
+// fetchHeld returns the state of key, or nil if it is free or the request fails.
+func fetchHeld(ctx context.Context, c *httpapi.Client, key string) *httpapi.Lock {
+	var lock httpapi.Lock
+	if c.Get(ctx, "/v1/lock", url.Values{"key": {key}, "waiters": {"1"}}, &lock) != nil || len(lock.Holders) == 0 {
+		return nil
+	}
+	return &lock
+}
+
+// listHolders returns a line to append to a message for each of the first few keys that is held.
+func listHolders(ctx context.Context, c *httpapi.Client, keys Keys) (lines string) {
+	for _, key := range keys.firstFew() {
+		if lock := fetchHeld(ctx, c, key); lock != nil {
+			lines += fmt.Sprintf("\n  %q is %s", key, describeHolders(lock))
+		}
+	}
+	return lines
+}
+
+// describeHolders names the first few holders of a key, with their values.
+func describeHolders(lock *httpapi.Lock) string {
+	var holders []string
+	for _, h := range lock.Holders[:min(len(lock.Holders), maxNamed)] {
+		text := fmt.Sprintf("by %s for %s", display.Owner(h.Owner), display.FormatSeconds(h.HeldFor))
+		if h.Value != "" {
+			text += " with the value " + display.Quoted(h.Value)
+		}
+		holders = append(holders, text)
+	}
+	text := "held " + strings.Join(holders, ", ")
+	if others := lock.HoldersTotal - len(holders); others > 0 {
+		text += " and by " + display.Pluralize(others, "other")
+	}
+	return text
+}

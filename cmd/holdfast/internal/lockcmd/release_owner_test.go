@@ -1,0 +1,36 @@
+package lockcmd
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"holdfast/client"
+	"holdfast/client/holdfasttest"
+)
+
+// A second match could be among the holders that the node does not list.
+func TestReleaseByOwnerNeedsTheWholeList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := holdfasttest.New(t).Client()
+		share := func(owner string) *client.Lock {
+			lock, err := c.Acquire(t.Context(), "k", client.Shared(), client.WithLockOwner(owner))
+			if err != nil {
+				t.Fatal(err)
+			}
+			return lock
+		}
+		first := share("twin")
+		for range maxListedHolders - 1 {
+			share("other")
+		}
+		last := share("twin")
+		if err := releaseByOwner(t.Context(), c, "k", "twin"); err == nil || !strings.Contains(err.Error(), "1001 holders") {
+			t.Fatalf("%v; want a refusal", err)
+		}
+		first.Release(t.Context())
+		if err := releaseByOwner(t.Context(), c, "k", "twin"); err != nil || last.Err() != client.ErrReleased {
+			t.Errorf("%v; the last holder: %v", err, last.Err())
+		}
+	})
+}
