@@ -26,6 +26,7 @@ var guideScenarios = map[string]func(*testing.T, *reader){
 	"leader-election.md": followLeaderElection,
 	"readers-writer.md":  followReadersAndWriter,
 	"service.md":         followService,
+	"shared-devices.md":  followSharedDevices,
 	"spring.md":          followSpring,
 }
 
@@ -209,6 +210,23 @@ func TestGPUGuideWithWeights(t *testing.T) {
 	light.expect("^working 3$")
 	heavy.finish()
 	r.start(job(9)).expect("--weight: 9 is more than slots").expectExit(125)
+}
+
+func followSharedDevices(_ *testing.T, r *reader) {
+	r.startCluster("--scope lock,read --prefix devices/", "HOLDFAST_MAX_LEASE=1h")
+	r.writeFile("make", "#!/bin/sh\necho working $2\nexec cat\n")
+	job := r.block("--or-key")
+	r.start(r.block("holdfast acquire")).expectExit(0)
+	r.expectTranscript(r.block("--try"))
+	first, second := r.start(job).expect("^working DEVICE=devices/[13]$"), r.start(job).expect("^working DEVICE=devices/[13]$")
+	third := r.start(job).expect("devices/2.* held by on-call .*new battery")
+	r.killActiveNode()
+	r.awaitOutput(asAdmin+"show devices/2 -o json", `(?s)"waiters": \[.*"connected": true`)
+	r.start(r.block("holdfast release")).expectExit(0)
+	third.expect("^working DEVICE=devices/2$").finish()
+	first.finish()
+	second.finish()
+	r.start("for n in 1 2 3; do holdfast acquire devices/$n --try; done").expectExit(0)
 }
 
 func followReadersAndWriter(_ *testing.T, r *reader) {
