@@ -25,7 +25,7 @@ func TestFirstGuessesGetAHint(t *testing.T) {
 		"status --token x":          "this?\n\t--auth-token-file: ",
 		"status --json":             "this?\n\t--output json",
 		"acquire job --json":        "this?\n\t--output json",
-		"release job --token 1":     "unknown flag: --token\nUsage: holdfast release KEY TOKEN",
+		"release job --token 1":     "unknown flag: --token\nUsage: holdfast release KEY { TOKEN | --owner NAME }",
 		"acquire --key job":         "unknown flag: --key\nUsage: holdfast acquire KEY",
 		"acquire job -ttl 5":        "this?\n\t--lease: ",
 		"acquire job -lease 5":      "this?\n\t--lease: ",
