@@ -218,7 +218,9 @@ func TestSetupCommandsAreQuoted(t *testing.T) {
 	}
 	run := func(o cliResult) string {
 		const stubs = `scp() { echo scp "$@"; [ "$1" != n2/ca.crt ]; }
-			ssh() { echo ssh "$1" "$2" $#; }
+			ssh() { echo ssh "$1" "$2"; host=${2#root@}; (eval "$3") 2>&1; }
+			systemctl() { [ "$1" = enable ] && echo started || [ "$host" = running.example ]; }
+			uname() { echo "$host"; }; chgrp() { :; }; chmod() { :; }; holdfastd() { :; }
 			holdfast() { echo "$HOLDFAST_ADDRS"; ls "$HOLDFAST_TLS_CA" "$HOLDFAST_AUTH_TOKEN_FILE"; }
 			cd /` + "\n"
 		out, err := exec.Command("sh", "-uc", stubs+o.stdout).CombinedOutput()
@@ -227,20 +229,28 @@ func TestSetupCommandsAreQuoted(t *testing.T) {
 		}
 		return string(out)
 	}
-	// The copy to n2 fails, so n2 is not started.
-	want := `scp n1/ca.crt n1/cluster-secret n1/env n1/node.crt n1/node.key tokens root@a.example:/etc/holdfast/
-ssh -n root@a.example 3
-scp n2/ca.crt n2/cluster-secret n2/env n2/node.crt n2/node.key tokens root@10.0.0.2:/etc/holdfast/
+	// The copy to n2 fails, so n2 is not started. n4 is already running, so it gets no files.
+	want := `ssh -n root@a.example
+scp n1/ca.crt n1/cluster-secret n1/env n1/node.crt n1/node.key tokens root@[a.example]:/etc/holdfast/
+ssh -n root@a.example
+started
+ssh -n root@10.0.0.2
+scp n2/ca.crt n2/cluster-secret n2/env n2/node.crt n2/node.key tokens root@[10.0.0.2]:/etc/holdfast/
+ssh -n root@fd00::3
 scp n3/ca.crt n3/cluster-secret n3/env n3/node.crt n3/node.key tokens root@[fd00::3]:/etc/holdfast/
-ssh -n root@fd00::3 3
-a.example,10.0.0.2,[fd00::3]
+ssh -n root@fd00::3
+started
+ssh -n root@running.example
+holdfastd is already running on running.example
+a.example,10.0.0.2,[fd00::3],running.example
 ` + dir + "/admin.token\n" + dir + "/ca.crt\n"
-	if got := run(runSetup(t, name, setupNodes...)); got != want {
+	if got := run(runSetup(t, name, append(slices.Clone(setupNodes), "n4=running.example")...)); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 	want = `scp n1/node.crt root@a.example:/etc/holdfast/
 scp n2/node.crt root@10.0.0.2:/etc/holdfast/
 scp n3/node.crt root@[fd00::3]:/etc/holdfast/
+scp n4/node.crt root@running.example:/etc/holdfast/
 `
 	if got := run(runSetup(t, name, "--renew")); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
@@ -289,7 +299,7 @@ func TestSetupRenewsAllOrNone(t *testing.T) {
 	for damage, want := range map[string]string{
 		"rm ca.key":                "must be a cluster's folder",
 		"cp n1/node.key ca.key":    "does not match",
-		"rm -r n1 n2 n3":           "has no node's folder",
+		"rm -r n1 n2 n3":           "no folder in",
 		"rm n3/node.crt":           "n3/node.crt",
 		"rm n3/node.key":           "n3/node.key",
 		"cp n1/node.key n3":        "does not match",

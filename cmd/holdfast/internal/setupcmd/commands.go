@@ -6,17 +6,19 @@ import (
 	"strings"
 )
 
-// startCommand runs on a node whose files have been copied.
-const startCommand = "chgrp -R holdfast /etc/holdfast && chmod -R g+rX /etc/holdfast && holdfastd check-service && systemctl enable --now holdfastd"
+// installFunction copies a node's files and starts it. It leaves a running node alone, which would
+// load half of them. It starts no node whose copy has failed, which would serve alone.
+const installFunction = `install_node() { ssh -n "root@$2" 'if systemctl -q is-active holdfastd; then echo "holdfastd is already running on $(uname -n)" >&2; exit 1; fi' &&
+  scp "$1"/* tokens "root@[$2]:/etc/holdfast/" &&
+  ssh -n "root@$2" 'chgrp -R holdfast /etc/holdfast && chmod -R g+rX /etc/holdfast && holdfastd check-service && systemctl enable --now holdfastd'; }
+`
 
-// installCommands returns the shell commands that start a new cluster. A node is not started if
-// its copy failed, because it would then serve alone.
+// installCommands returns the shell commands that start a new cluster.
 func installCommands(c cluster) string {
 	var s strings.Builder
-	fmt.Fprintf(&s, "cd %s\n", quote(c.dir))
-	fmt.Fprintf(&s, "start=%s\n", quote(startCommand))
+	fmt.Fprintf(&s, "cd %s\n%s", quote(c.dir), installFunction)
 	for _, n := range c.nodes {
-		fmt.Fprintf(&s, "scp %s/* %s %s && ssh -n %s \"$start\"\n", quote(n.name), tokensFile, scpTarget(n), quote("root@"+n.host))
+		fmt.Fprintf(&s, "install_node %s %s\n", quote(n.name), quote(n.host))
 	}
 	fmt.Fprintf(&s, ". ./%s\n", adminEnvFile)
 	fmt.Fprintf(&s, "until holdfast member can-stop %s > /dev/null; do sleep 1; done\n", quote(c.nodes[0].name))
@@ -30,12 +32,10 @@ func renewCommands(dir string, nodes []node) string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "cd %s\n", quote(dir))
 	for _, n := range nodes {
-		fmt.Fprintf(&s, "scp %s %s\n", quote(n.name+"/"+nodeCertFile), scpTarget(n))
+		fmt.Fprintf(&s, "scp %s %s\n", quote(n.name+"/"+nodeCertFile), quote("root@"+n.bracketedHost()+":/etc/holdfast/"))
 	}
 	return s.String()
 }
-
-func scpTarget(n node) string { return quote("root@" + n.bracketedHost() + ":/etc/holdfast/") }
 
 var plainWordPattern = regexp.MustCompile(`^[\w@:,./-]+$`)
 

@@ -39,7 +39,7 @@ func renewCertificates(dir string, now time.Time) (nodes []node, expiry time.Tim
 		drafts = append(drafts, file{filepath.Join(entry.Name(), ".renew-"+rand.Text()), cert, public})
 	}
 	if len(nodes) == 0 {
-		return nil, expiry, fmt.Errorf("%s has no node's folder, with %s and %s", dir, nodeCertFile, nodeKeyFile)
+		return nil, expiry, fmt.Errorf("no folder in %s has a node's %s and %s", dir, nodeCertFile, nodeKeyFile)
 	}
 	if err := createAll(dir, drafts); err != nil {
 		return nil, expiry, err

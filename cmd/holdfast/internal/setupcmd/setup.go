@@ -34,7 +34,7 @@ where you keep secrets.
 
 Name 3 to 8 nodes, the preferred active node first. HOST is the DNS name or IP
 address at which clients and the other nodes reach it. For other settings, edit
-each node's file env.`,
+the env file in each node's folder.`,
 		Example: `  holdfast setup cluster n1=n1.example n2=n2.example n3=n3.example
   holdfast setup cluster --renew  # the node certificates last a year`,
 		RunE: func(cmd *cobra.Command, args []string) error {
