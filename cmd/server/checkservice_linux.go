@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"os"
 	"os/exec"
 	"os/user"
@@ -50,7 +51,7 @@ func (c *serviceCheck) run(ctx context.Context) (_ *config.Settings, err error) 
 		return nil, err
 	}
 	for _, name := range c.unit.unsupported() {
-		c.warnings = append(c.warnings, name+"=: this check does not follow it, so the service may give another result")
+		c.warnings = append(c.warnings, name+"=: this check does not follow it, or a % specifier in it, so the service may give another result")
 	}
 	checked := c.runCheckEnv()
 	env, err := c.environment(checked)
@@ -77,6 +78,7 @@ func (c *serviceCheck) run(ctx context.Context) (_ *config.Settings, err error) 
 	sources.Systemd, sources.PrivateTmp = true, c.unit.hasPrivateTmp()
 	s := config.Load(sources)
 	predictStart(s, c.checkSandbox(s))
+	c.checkListeners(ctx, s)
 	return s, nil
 }
 
@@ -179,6 +181,26 @@ func switchUser(name, group string, moreGroups []string) error {
 		return fmt.Errorf("become the user %s: %w; run this as root", name, err)
 	}
 	return nil
+}
+
+// checkListeners opens each port for a moment. One that is in use is taken to be the running node's.
+func (c *serviceCheck) checkListeners(ctx context.Context, s *config.Settings) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute) // for a name's lookup
+	defer cancel()
+	for _, listener := range []struct{ setting, addr string }{{"HOLDFAST_NATIVE_ADDR", string(s.NativeAddr)}, {"HOLDFAST_HTTP_ADDR", string(s.HTTPAddr)}} {
+		if !s.Valid(listener.setting) {
+			continue
+		}
+		ln, err := new(net.ListenConfig).Listen(ctx, "tcp", listener.addr)
+		switch {
+		case err == nil:
+			_ = ln.Close() // it has accepted nothing
+		case errors.Is(err, syscall.EADDRINUSE):
+		case errors.Is(err, syscall.EACCES) && c.unit.value("AmbientCapabilities") != "":
+		default:
+			c.problems = append(c.problems, listener.setting+": "+err.Error())
+		}
+	}
 }
 
 // checkProgram runs the service's program, which a variable such as GOMEMLIMIT can keep from starting.

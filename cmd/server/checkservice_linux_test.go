@@ -20,6 +20,7 @@ func checkInstalled(t *testing.T, settings, dropIn string) (code int, output str
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
+	listen := fmt.Sprintf("HOLDFAST_NATIVE_ADDR=%s\nHOLDFAST_HTTP_ADDR=%s\n", harness.ReserveAddr(t), harness.ReserveAddr(t))
 	adapt := strings.NewReplacer("/usr/local/bin/holdfastd", harness.Holdfastd.Path(), "User=holdfast", fmt.Sprint("User=", os.Getuid()),
 		"/var/lib/holdfast", "/var/lib/holdfast-not-created", "StateDirectory=holdfast", "StateDirectory=holdfast-not-created",
 		"/etc/holdfast", dir, "DIR/", dir+"/")
@@ -28,7 +29,7 @@ func checkInstalled(t *testing.T, settings, dropIn string) (code int, output str
 		"lib/holdfastd.service.d/a.conf":  "[Service]\nEnvironment=HOLDFAST_MAX_LEASE=replaced\n",
 		"etc/holdfastd.service.d/a.conf":  "[Service]\n" + dropIn + "\n",
 		"etc/holdfastd.service.d/a.conf~": "[Service]\nEnvironment=HOLDFAST_MAX_LEASE=ignored\n",
-		"env":                             settings + "\n",
+		"env":                             listen + settings + "\n",
 		"more.env":                        "HOLDFAST_MAX_LEASE=1h\nexport A=b\n",
 		"token":                           "only-for-this-test\n",
 	} {
@@ -57,6 +58,7 @@ func TestCheckService(t *testing.T) {
 		exposed = "PrivateTmp=no\nProtectHome=no\n" // the test's directory
 		start   = "ExecStart=\nExecStart=/usr/local/bin/holdfastd "
 	)
+	running := harness.StartServer(t, harness.Holdfastd)
 	for name, c := range map[string]struct {
 		settings, dropIn string
 		code             int
@@ -94,6 +96,10 @@ func TestCheckService(t *testing.T) {
 		"another state":          {"HOLDFAST_DATA_DIR=/var/lib/not-created/a", "StateDirectory=not-created", exitOK, ""},
 		"a missing parent":       {"HOLDFAST_DATA_DIR=/var/lib/holdfast/a/b", "", exitUsage, "will not exist"},
 		"a temporary directory":  {"HOLDFAST_DATA_DIR=/var/tmp/data", "", exitOK, "every restart loses all locks"},
+		"a directory in memory":  {"HOLDFAST_DATA_DIR=/run/not-created", "RuntimeDirectory=not-created", exitOK, "every restart loses all locks"},
+		"a relative directory":   {"HOLDFAST_DATA_DIR=data", "", exitUsage, "add ReadWritePaths=/data"},
+		"another machine's port": {"HOLDFAST_HTTP_ADDR=192.0.2.1:7621", "", exitUsage, "HOLDFAST_HTTP_ADDR: listen tcp 192.0.2.1:7621"},
+		"a port in use":          {"HOLDFAST_HTTP_ADDR=" + running.HTTPAddr, "", exitOK, ""},
 		"a hidden file":          {"HOLDFAST_TLS_CA=/root/ca.crt", "", exitUsage, "ProtectHome= hides /root/ca.crt"},
 		"a visible file":         {"HOLDFAST_AUTH_TOKEN_FILE=DIR/token", exposed, exitOK, ""},
 	} {

@@ -29,7 +29,7 @@ func (s *Settings) checkRelations() {
 	}
 	s.checkSecretsAreNotPaths()
 	s.checkShellSyntax()
-	s.checkPrivateTmp()
+	s.checkVolatileDataDir()
 	s.checkTokens()
 	if s.AutoReload == "true" && s.TokensFile == "" && s.lookup("HOLDFAST_AUTH_TOKEN").file == "" {
 		s.addWarning("HOLDFAST_AUTO_RELOAD", "has no effect without HOLDFAST_AUTH_TOKEN_FILE or HOLDFAST_TOKENS_FILE")

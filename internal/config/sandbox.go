@@ -37,7 +37,7 @@ func (s *Settings) UnderSystemd() bool { return s.sources.Systemd }
 
 // SandboxAdvice says how to let the systemd service write to the data directory.
 func (c *Config) SandboxAdvice() string {
-	dir := string(c.DataDir)
+	dir, _ := filepath.Abs(string(c.DataDir)) // a service has a working directory
 	advice := "the sandbox of the systemd service must allow it: create the directory for the service's user, " +
 		"run 'systemctl edit holdfastd', and add ReadWritePaths=" + quoteUnitWord(dir)
 	if Within(dir, HomeDirs...) {
@@ -72,9 +72,15 @@ func (s *Settings) Files() map[string]string {
 	return files
 }
 
-func (s *Settings) checkPrivateTmp() {
-	if s.sources.PrivateTmp && s.DataDir != "" && Within(string(s.DataDir), TempDirs...) {
+// checkVolatileDataDir warns about a data directory that systemd empties.
+func (s *Settings) checkVolatileDataDir() {
+	switch dir := string(s.DataDir); {
+	case dir == "":
+	case s.sources.PrivateTmp && Within(dir, TempDirs...):
 		s.addWarning("HOLDFAST_DATA_DIR", "%s is in the systemd service's private temporary directory (PrivateTmp=), "+
-			"so every restart loses all locks; use /var/lib/holdfast", s.DataDir)
+			"so every restart loses all locks; use /var/lib/holdfast", dir)
+	case s.sources.Systemd && Within(dir, "/run", "/dev/shm"):
+		s.addWarning("HOLDFAST_DATA_DIR", "%s is in memory, and systemd may empty it when the service stops, "+
+			"so that every restart loses all locks; use /var/lib/holdfast", dir)
 	}
 }

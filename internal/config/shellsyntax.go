@@ -10,8 +10,8 @@ import (
 )
 
 // A random secret can contain any character, so these patterns are narrower than parse.ShellSyntaxHint. After a bare $, they
-// expect words: digits are at the end, or in a name with underscores and one letter case.
-const shellExpansionExpr = `\$\(.+\)|\$\{[A-Za-z_].*\}|` + "`.+`" + `|\$(?:[A-Za-z_]+\d*|[A-Z][A-Z\d]*_[A-Z\d_]*|[a-z][a-z\d]*_[a-z\d_]*)`
+// expect words: digits are at the end, or in a name that is in upper case, or in lower case with underscores.
+const shellExpansionExpr = `\$\(.+\)|\$\{[A-Za-z_{].*\}|` + "`.+`" + `|\$\$?(?:[A-Za-z_]+\d*|[A-Z][A-Z\d_]*|[a-z][a-z\d]*_[a-z\d_]*)`
 
 var (
 	onlyExpansionPattern = regexp.MustCompile(`(?s)^(?:` + shellExpansionExpr + `)+"?;?$`)

@@ -17,6 +17,9 @@ func TestShellSyntaxInASystemdFile(t *testing.T) {
 		{cluster + "private-horse-battery, ${OLD_SECRET}", refused, ""},
 		{token + "${TOKEN:-private}", refused, ""},
 		{token + "$private_k8s_token", refused, ""},
+		{token + "${{ secrets.private }}", refused, ""},
+		{token + "$K8SCLUSTERSECRET", refused, ""},
+		{token + "$$HOLDFASTSECRET", refused, ""},
 		{"\n" + token + " $LOCK_SERVER_TOKEN${private};", "line 2: HOLDFAST_AUTH_TOKEN: systemd expands no", ""},
 
 		{token + "'${private_token}'", "", ""},
@@ -53,6 +56,29 @@ func TestShellSyntaxInASystemdFile(t *testing.T) {
 		}
 		if strings.Contains(strings.ReplaceAll(problem+warnings, "/private/var/", ""), "private") { // macOS has its files there
 			t.Errorf("%q shows a secret: %s %s", c.content, problem, warnings)
+		}
+	}
+}
+
+// A node whose secret changed could not rejoin its cluster.
+func TestQuotingAdviceKeepsTheSecret(t *testing.T) {
+	const name = "HOLDFAST_CLUSTER_SECRET"
+	edits := map[string]func(string) string{
+		"the whole value in single quotes": func(s string) string { return "'" + s + "'" },
+		"replace the double quotes":        func(s string) string { return "'" + s[1:len(s)-1] + "'" },
+		"directly after the =":             func(s string) string { return "''" + s },
+	}
+	for _, written := range []string{`$(cat /a)`, `"${A}"`, `$(cat "/a")`, `$(cat '/a')`, `"$(cat "/a")"`, `$(tr -d \n </a)`, `"$A" # b`, `$A # b`} {
+		before, _ := ReadSystemdFile(writeTempFile(t, name+"="+written+"\n"))
+		edited := written
+		for advice, edit := range edits {
+			if strings.Contains(fmt.Sprint(before.Problem), advice) {
+				edited = edit(written)
+			}
+		}
+		after, err := ReadSystemdFile(writeTempFile(t, name+"="+edited+"\n"))
+		if before.Problem == nil || err != nil || after.Problem != nil || after.Variables[name] != before.Variables[name] {
+			t.Errorf("%s: %v; then %s: %+v, %v", written, before.Problem, edited, after, err)
 		}
 	}
 }

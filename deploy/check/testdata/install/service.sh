@@ -96,7 +96,8 @@ restart_with 'HOLDFAST_DATA_DIR=/var/tmp/holdfast\n'
 for file in check.log "$log"; do grep 'every restart loses all locks' "$file"; done
 echo "$token" | install -m 644 /dev/stdin /var/tmp/token
 echo "$token" | install -m 600 /dev/stdin /etc/holdfast/root-only
-for bad in HOLDFAST_DATA_DIR=/var/tmp/holdfast/data HOLDFAST_AUTH_TOKEN_FILE={/var/tmp/token,/etc/holdfast/root-only} 'GOMEMLIMIT=1GiB # heap'; do
+for bad in HOLDFAST_DATA_DIR=/var/tmp/holdfast/data HOLDFAST_AUTH_TOKEN_FILE={/var/tmp/token,/etc/holdfast/root-only} 'GOMEMLIMIT=1GiB # heap' \
+    HOLDFAST_DATA_DIR=/var/opt/missing/data HOLDFAST_HTTP_ADDR={127.0.0.1:443,10.9.9.9:7621}; do
     if restart_with "$bad\n"; then exit 1; fi
 done
 

@@ -22,6 +22,9 @@ func newOldSite(t *testing.T, size int, settings ...string) *site {
 	if i < 0 {
 		i = len(releases)
 	}
+	if slices.Contains(settings, "HOLDFAST_CLUSTER_MODE=raft") {
+		settings = append(slices.Clone(settings), "HOLDFAST_JOURNAL=") // as the page says for such a release
+	}
 	s := newSite(t, size, releases[i-1], settings...)
 	s.startWithLocks()
 	return s
@@ -65,10 +68,10 @@ func (m *machine) restartWhenSafe(p *procedure) {
 	m.runUntil(p.code("holdfast member list"), `(?m)^`+m.name+` +(active|standby) .* `+regexp.QuoteMeta(installed)+` `)
 }
 
-func (m *machine) checkEnv(p *procedure) {
+func (m *machine) checkService(p *procedure) {
 	m.t.Helper()
-	if output := m.run(p.code("check-env")); output != "" {
-		m.t.Fatalf("check-env: %s", output)
+	if output := m.run(p.code("check-service")); !strings.HasSuffix(output, "valid\n") {
+		m.t.Fatalf("check-service: %s", output)
 	}
 }
 
@@ -82,7 +85,7 @@ func TestProcedureUpgradeACluster(t *testing.T) {
 			for _, m := range slices.Backward(s.machines) {
 				m.run(p.code("apt install"))
 				m.holdVersion(p)
-				m.checkEnv(p)
+				m.checkService(p)
 				m.restartWhenSafe(p)
 			}
 			s.expectLocksKept()
@@ -131,7 +134,7 @@ func TestProcedureUpgradeASingleNode(t *testing.T) {
 		p.says("2. Install", "3. Hold the version", "4. Run", "5. Check")
 		m.run(p.code("apt install"))
 		m.holdVersion(p)
-		m.checkEnv(p)
+		m.checkService(p)
 		restart()
 	}
 	upgrade()

@@ -64,7 +64,7 @@ func raftSettings(t *testing.T) []string {
 func (s *site) addMachine(settings ...string) *machine {
 	etc := s.t.TempDir()
 	m := &machine{
-		node: newNode(s.t, "HOLDFAST_JOURNAL=interval"), // the default of the unit
+		node: newNode(s.t, "HOLDFAST_JOURNAL=interval", "INVOCATION_ID=1"), // as the unit and systemd set them
 		site: s, name: fmt.Sprint("n", len(s.machines)+1), installed: s.old, envFile: filepath.Join(etc, "env"),
 	}
 	m.authToken, s.machines = siteAuthToken, append(s.machines, m)
@@ -230,6 +230,13 @@ func (m *machine) runUntil(command, pattern string) {
 func (m *machine) shell(command string) (string, error) {
 	const prelude = `holdfast() { "$CLI" "$@"; }; holdfastd() { "$SERVER" "$@"; }; sleep() { command sleep 0.1; }; `
 	m.writeFile(m.envFile, strings.Join(m.settings, "\n"))
+	etc := filepath.Dir(m.envFile)
+	m.writeFile(etc+"/holdfastd.service", fmt.Sprintf("[Service]\nUser=%d\nEnvironment=%s\nEnvironmentFile=%s\nExecStart=%s",
+		os.Getuid(), strings.Join(m.env, " "), m.envFile, etc+"/holdfastd"))
+	os.Remove(etc + "/holdfastd")
+	if err := os.Symlink(m.installed.serverPath(), etc+"/holdfastd"); err != nil {
+		m.t.Fatal(err)
+	}
 	var addrs []string
 	for _, other := range m.site.machines {
 		addrs = append(addrs, other.nativeAddr)
@@ -239,7 +246,7 @@ func (m *machine) shell(command string) (string, error) {
 	cmd := exec.CommandContext(ctx, "sh", "-c", prelude+m.localize(examplePattern.ReplaceAllString(command, m.name)))
 	cmd.Env = []string{
 		"PATH=" + os.Getenv("PATH"), "CLI=" + currentVersion.cliPath(), "SERVER=" + m.installed.serverPath(),
-		"HOLDFAST_ADDRS=" + strings.Join(addrs, ","), "HOLDFAST_AUTH_TOKEN=" + siteAuthToken,
+		"HOLDFAST_ADDRS=" + strings.Join(addrs, ","), "HOLDFAST_AUTH_TOKEN=" + siteAuthToken, "SYSTEMD_UNIT_PATH=" + etc,
 	}
 	cmd.Env = append(cmd.Env, m.variables...)
 	output, err := cmd.CombinedOutput()
