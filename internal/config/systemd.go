@@ -94,7 +94,8 @@ func (f *SystemdFile) checkShellSyntax(file string, a assignment, secret bool) {
 // quotingAdvice says how to mark a value as literal without changing it, which would cut the node off from its peers.
 func quotingAdvice(written string) string {
 	value := unquoteSystemd(written)
-	switch written = strings.TrimSpace(written); {
+	written = strings.TrimSpace(written)
+	switch {
 	case strings.Contains(value, "'"):
 	case written == value:
 		return "put the whole value in single quotes"

@@ -224,11 +224,12 @@ func TestProcedureSwitchModes(t *testing.T) {
 	harness.FullTier(t)
 	t.Parallel()
 	p := readProcedure(t, "raft.md", "## Switch modes", "")
-	p.says("1. Run priority mode with", "and the first listed node active", "2. Stop the standbys, then the active node", "3. Change the settings", "and start all nodes")
+	p.says("1. Run priority mode with", "and the first listed node active", "2. Stop the standbys, then the active node", "3. Change the settings", "without the journal, and start all nodes")
 	s := newSite(t, 3, currentVersion, p.code("HOLDFAST_JOURNAL="))
 	s.startWithLocks()
 	for _, m := range slices.Backward(s.machines) {
 		m.stopService()
+		m.unset("HOLDFAST_JOURNAL")
 	}
 	s.setEverywhere(raftSettings(t)...)
 	s.startAll()

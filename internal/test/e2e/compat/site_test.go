@@ -58,7 +58,7 @@ func newSite(t *testing.T, size int, v version, settings ...string) *site {
 
 // raftSettings returns what raft.md adds to the settings of a cluster.
 func raftSettings(t *testing.T) []string {
-	return readProcedure(t, "raft.md", "## Start a cluster", "must be unset or empty").settings()
+	return readProcedure(t, "raft.md", "These settings select Raft mode", "If you have set").settings()
 }
 
 func (s *site) addMachine(settings ...string) *machine {
