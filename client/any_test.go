@@ -247,6 +247,64 @@ func TestAcquireAnyTriesForAsLongAsItWaits(t *testing.T) {
 	})
 }
 
+func TestAcquireAnyOfAPatientClientOutlastsAnOutage(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.nodes[0].Role = wire.RoleStandby
+		h.dial(WithPatience())
+		waiting := h.startAcquireAny(h.Context())
+		time.Sleep(time.Minute)
+		h.nodes[0].SetRole(wire.RoleActive, "", "")
+		h.checkErr((<-waiting).err)
+	})
+}
+
+// A try that was lost with its connection may yet be granted, although its repeat found the key taken.
+func TestAcquireAnyLooksUpEachTryInDoubt(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		var lost atomic.Bool
+		h.nodes[0].Hook = func(c *fakeserver.Conn, r *wire.Request) bool {
+			isFirst := r.Op == wire.OpAcquire && !lost.Swap(true)
+			if isFirst {
+				c.Cut()
+			}
+			return isFirst
+		}
+		h.dial()
+		h.takeAll()
+		h.checkErr((<-h.startAcquireAny(h.Context(), WithWait(0))).err, ErrNotAcquired)
+		time.Sleep(10 * time.Second)
+		if h.countUnusedLookups() == 0 {
+			h.Error("the ticket of the lost try was not looked up")
+		}
+	})
+}
+
+// The node misses the first cancel of one wait, so that withdrawal ends after the others.
+func TestAcquireAnyFailsOnlyAfterItsSlowestWithdrawal(t *testing.T) {
+	for _, slow := range anyKeys {
+		inBubble(t, 1, func(h *harness) {
+			var slowID atomic.Uint32
+			var missed atomic.Bool
+			h.nodes[0].Hook = func(_ *fakeserver.Conn, r *wire.Request) bool {
+				if r.Op == wire.OpAcquire && string(r.Key) == slow {
+					slowID.Store(r.ID)
+				}
+				return r.Op == wire.OpCancel && r.Target == slowID.Load() && !missed.Swap(true)
+			}
+			h.dial()
+			h.takeAll()
+			ctx, cancel := context.WithCancel(h.Context())
+			waiting := h.startAcquireAny(ctx)
+			cancel()
+			h.checkErr((<-waiting).err, ErrNotAcquired, context.Canceled)
+			h.checkWaitersOfEach(0)
+			if !missed.Load() {
+				h.Errorf("no cancel of %s was missed", slow)
+			}
+		})
+	}
+}
+
 func TestAcquireAnyReturnsNoLostLock(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
 		h.dial(WithObserver(func(e Event) {
