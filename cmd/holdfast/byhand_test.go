@@ -110,6 +110,15 @@ func TestReleaseByOwner(t *testing.T) {
 	s.runCLI("release", "k", "--owner", "on-call").want(t, exitLost, "no hold")
 }
 
+func TestReleaseByOwnerEscapesTheValuesThatItLists(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, "HOLDFAST_DEFAULT_LEASE=10m")
+	for range 2 {
+		s.mustRunCLI("acquire", "k", "--shared", "--owner", "twin", "--value", "a\n\x1b[2J")
+	}
+	s.runCLI("release", "k", "--owner", "twin").want(t, exitFailure, `instead:(\n  \d+, held for \S+ with the value "a\\n\\x1b\[2J"){2}\n$`)
+}
+
 func TestReleaseByOwnerStaysWithinTheIdentity(t *testing.T) {
 	t.Parallel()
 	s, as := startServerWithTokens(t, "desk=lock", "desk=read", "ci=lock,read", "admin=operate")

@@ -114,6 +114,15 @@ func TestOrKeyWithFlags(t *testing.T) {
 	s.startPoolJob("--slots 3 --weight 2 --try", "echo $HOLDFAST_KEY $HOLDFAST_SLOT").wantLine("c 1,2")
 }
 
+func TestOrKeyWarnsOfAKeyThatAnEnclosingRunHolds(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	o := s.startRun("b", "--", holdfast.Path(), "run", "a", "--or-key", "b", "--", "printenv", "HOLDFAST_KEY").wantExit(0)
+	if !strings.Contains(o.stderr, `a parent process already holds "b"`) || o.stdout != "a\n" {
+		t.Errorf("%+v", o)
+	}
+}
+
 // Closing the client would give the withdrawal only a second.
 func TestShortJobWaitsForTheWithdrawalOfItsOtherKeys(t *testing.T) {
 	harness.Slow(t)
