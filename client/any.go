@@ -19,8 +19,12 @@ const MaxAnyKeys = 64
 // and reaches no callback or observer.
 //
 // There must be 1 to MaxAnyKeys distinct keys. Options and errors are those of Acquire, with one
-// wait for all keys. WithWait(0) only tries each key, like TryAcquire. WithTicket is not allowed, nor
-// is WithResize together with WithWeight.
+// wait for all keys. Each key is tried once even if WithWait ends first, and WithWait(0) does only
+// that. WithTicket is not allowed, nor is WithResize together with WithWeight. Each try and each
+// wait counts as an acquire in Counters.
+//
+// Give concurrent calls a label each with WithLockOwner. The search for deadlocks takes those that
+// share one for a single job, which holds one key and waits for the others.
 //
 // If a node refuses one of the keys, or an operator removes one of the waits, the call fails. A call
 // that fails has left all queues, unless no node responds for a second; that then continues in the
@@ -117,6 +121,9 @@ func (s *anyAcquire) request(ctx context.Context, key string, noQueue bool) *key
 
 // awaitFirst waits in every queue until one wait ends, in whatever way, and abandons the others.
 func (s *anyAcquire) awaitFirst() *keyOutcome {
+	if s.c.delayClose() { // or Close could miss the release of a spare grant
+		defer s.c.interruptedCallers.Done()
+	}
 	ctx, cancel := context.WithCancel(s.ctx)
 	outcomes := make(chan *keyOutcome)
 	for _, key := range s.keys {

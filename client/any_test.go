@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -350,4 +351,30 @@ func TestAcquireAnyArguments(t *testing.T) {
 			h.Fatal(l, err)
 		}
 	})
+}
+
+// Close races with the grants, so the test repeats it.
+func TestCloseLeavesNoSpareGrant(t *testing.T) {
+	for i := range 300 {
+		inBubble(t, 1, func(h *harness) {
+			h.nodes[0].Latency = 10 * time.Millisecond
+			h.dial()
+			tokens := h.takeAll()
+			waiting := h.startAcquireAny(h.Context())
+			time.Sleep(time.Second)
+			for _, token := range tokens {
+				h.table().End(token, "forced")
+			}
+			time.Sleep(time.Duration(i%3) * 5 * time.Millisecond)
+			for range i % 7 {
+				runtime.Gosched()
+			}
+			h.client.Close()
+			got := <-waiting
+			time.Sleep(time.Second)
+			if busy := h.table().BusyKeys(); len(busy) > 1 {
+				h.Fatalf("%q stay held after %+v", busy, got)
+			}
+		})
+	}
 }
