@@ -220,8 +220,9 @@ func TestSetupCommandsAreQuoted(t *testing.T) {
 		const stubs = `scp() { echo scp "$@"; [ "$1" != n2/ca.crt ]; }
 			ssh() { echo ssh "$1" "$2"; host=${2#root@}; (eval "$3") 2>&1; }
 			systemctl() { [ "$1" = enable ] && echo started || [ "$host" = running.example ]; }
+			ls() { if [ "$host" = stopped.example ]; then echo raft; else echo token-mark; fi; }
 			uname() { echo "$host"; }; chgrp() { :; }; chmod() { :; }; holdfastd() { :; }
-			holdfast() { echo "$HOLDFAST_ADDRS"; ls "$HOLDFAST_TLS_CA" "$HOLDFAST_AUTH_TOKEN_FILE"; }
+			holdfast() { echo "$HOLDFAST_ADDRS"; command ls "$HOLDFAST_TLS_CA" "$HOLDFAST_AUTH_TOKEN_FILE"; }
 			cd /` + "\n"
 		out, err := exec.Command("sh", "-uc", stubs+o.stdout).CombinedOutput()
 		if err != nil {
@@ -229,7 +230,7 @@ func TestSetupCommandsAreQuoted(t *testing.T) {
 		}
 		return string(out)
 	}
-	// The copy to n2 fails, so n2 is not started. n4 is already running, so it gets no files.
+	// The copy to n2 fails, so n2 is not started. n4 and n5 are in use, so they get no files.
 	want := `ssh -n root@a.example
 scp n1/ca.crt n1/cluster-secret n1/env n1/node.crt n1/node.key tokens root@[a.example]:/etc/holdfast/
 ssh -n root@a.example
@@ -241,16 +242,19 @@ scp n3/ca.crt n3/cluster-secret n3/env n3/node.crt n3/node.key tokens root@[fd00
 ssh -n root@fd00::3
 started
 ssh -n root@running.example
-holdfastd is already running on running.example
-a.example,10.0.0.2,[fd00::3],running.example
+running.example already runs holdfastd, or has its data
+ssh -n root@stopped.example
+stopped.example already runs holdfastd, or has its data
+a.example,10.0.0.2,[fd00::3],running.example,stopped.example
 ` + dir + "/admin.token\n" + dir + "/ca.crt\n"
-	if got := run(runSetup(t, name, append(slices.Clone(setupNodes), "n4=running.example")...)); got != want {
+	if got := run(runSetup(t, name, append(slices.Clone(setupNodes), "n4=running.example", "n5=stopped.example")...)); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 	want = `scp n1/node.crt root@a.example:/etc/holdfast/
 scp n2/node.crt root@10.0.0.2:/etc/holdfast/
 scp n3/node.crt root@[fd00::3]:/etc/holdfast/
 scp n4/node.crt root@running.example:/etc/holdfast/
+scp n5/node.crt root@stopped.example:/etc/holdfast/
 `
 	if got := run(runSetup(t, name, "--renew")); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)

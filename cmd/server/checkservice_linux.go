@@ -66,6 +66,7 @@ func (c *serviceCheck) run(ctx context.Context) (_ *config.Settings, err error) 
 		c.problems = append(c.problems, "ExecStart=: is set twice; a drop-in must first reset it with an empty ExecStart=")
 		return &config.Settings{}, nil
 	}
+	stopped := isServiceStopped(ctx)
 	if err := c.becomeService(env); err != nil {
 		return nil, err
 	}
@@ -78,7 +79,7 @@ func (c *serviceCheck) run(ctx context.Context) (_ *config.Settings, err error) 
 	sources.Systemd, sources.PrivateTmp = true, c.unit.hasPrivateTmp()
 	s := config.Load(sources)
 	predictStart(s, c.checkSandbox(s))
-	c.checkListeners(ctx, s)
+	c.checkListeners(ctx, s, stopped)
 	return s, nil
 }
 
@@ -183,8 +184,19 @@ func switchUser(name, group string, moreGroups []string) error {
 	return nil
 }
 
-// checkListeners opens each port for a moment. One that is in use is taken to be the running node's.
-func (c *serviceCheck) checkListeners(ctx context.Context, s *config.Settings) {
+// isServiceStopped reports whether systemd says that the unit which is checked has no process.
+func isServiceStopped(ctx context.Context) bool {
+	if os.Getenv("SYSTEMD_UNIT_PATH") != "" {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	out, _ := exec.CommandContext(ctx, "systemctl", "show", "--property=MainPID", unitName).Output() // empty without systemd
+	return string(out) == "MainPID=0\n"
+}
+
+// checkListeners opens each port for a moment. Unless the service is stopped, one that is in use is taken to be its own.
+func (c *serviceCheck) checkListeners(ctx context.Context, s *config.Settings, stopped bool) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute) // for a name's lookup
 	defer cancel()
 	for _, listener := range []struct{ setting, addr string }{{"HOLDFAST_NATIVE_ADDR", string(s.NativeAddr)}, {"HOLDFAST_HTTP_ADDR", string(s.HTTPAddr)}} {
@@ -195,8 +207,11 @@ func (c *serviceCheck) checkListeners(ctx context.Context, s *config.Settings) {
 		switch {
 		case err == nil:
 			_ = ln.Close() // it has accepted nothing
-		case errors.Is(err, syscall.EADDRINUSE):
-		case errors.Is(err, syscall.EACCES) && c.unit.value("AmbientCapabilities") != "":
+		case errors.Is(err, syscall.EADDRINUSE) && !stopped:
+		case errors.Is(err, syscall.EACCES) && c.unit.allowsLowPorts():
+		case errors.Is(err, syscall.EACCES):
+			c.problems = append(c.problems, fmt.Sprintf("%s: %v; for such a port, run 'systemctl edit holdfastd', "+
+				"and set both AmbientCapabilities= and CapabilityBoundingSet= to CAP_NET_BIND_SERVICE under [Service]", listener.setting, err))
 		default:
 			c.problems = append(c.problems, listener.setting+": "+err.Error())
 		}

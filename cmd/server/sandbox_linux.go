@@ -101,3 +101,10 @@ func (u unit) managedDirs() (dirs []string) {
 	}
 	return dirs
 }
+
+// allowsLowPorts reports whether the service's user gets the capability to listen on a port below 1024.
+func (u unit) allowsLowPorts() bool {
+	const capability = "CAP_NET_BIND_SERVICE"
+	_, bounded := u["CapabilityBoundingSet"]
+	return slices.Contains(u.words("AmbientCapabilities"), capability) && (!bounded || slices.Contains(u.words("CapabilityBoundingSet"), capability))
+}

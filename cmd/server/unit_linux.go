@@ -82,7 +82,7 @@ func (u unit) add(text string) {
 			section = name
 		case section != "[Service]" || !assigns:
 		case value == "":
-			delete(u, name)
+			u[name] = nil
 		default:
 			u[name] = append(u[name], value)
 		}
@@ -148,7 +148,7 @@ var unsupportedUnitPattern = regexp.MustCompile(`^(Bind(ReadOnly)?Paths|(ReadOnl
 // unsupported returns the names of such directives.
 func (u unit) unsupported() (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(u)) {
-		if unsupportedUnitPattern.MatchString(name + "=" + strings.Join(u[name], " ")) {
+		if len(u[name]) > 0 && unsupportedUnitPattern.MatchString(name + "=" + strings.Join(u[name], " ")) {
 			names = append(names, name)
 		}
 	}

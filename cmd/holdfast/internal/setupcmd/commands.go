@@ -6,9 +6,10 @@ import (
 	"strings"
 )
 
-// installFunction copies a node's files and starts it. It leaves a running node alone, which would
-// load half of them. It starts no node whose copy has failed, which would serve alone.
-const installFunction = `install_node() { ssh -n "root@$2" 'if systemctl -q is-active holdfastd; then echo "holdfastd is already running on $(uname -n)" >&2; exit 1; fi' &&
+// installFunction copies a node's files and starts it. It leaves a node that is in use alone, which
+// would be cut off from its cluster. It starts no node whose copy has failed, which would serve alone.
+const installFunction = `install_node() { ssh -n "root@$2" 'if systemctl -q is-active holdfastd || ls /var/lib/holdfast 2>&1 | grep -qx -e raft -e journal; then
+    echo "$(uname -n) already runs holdfastd, or has its data" >&2; exit 1; fi' &&
   scp "$1"/* tokens "root@[$2]:/etc/holdfast/" &&
   ssh -n "root@$2" 'chgrp -R holdfast /etc/holdfast && chmod -R g+rX /etc/holdfast && holdfastd check-service && systemctl enable --now holdfastd'; }
 `

@@ -101,6 +101,17 @@ for bad in HOLDFAST_DATA_DIR=/var/tmp/holdfast/data HOLDFAST_AUTH_TOKEN_FILE={/v
     if restart_with "$bad\n"; then exit 1; fi
 done
 
+: 'The check knows which ports the service can open.'
+systemd-run --unit other --service-type notify holdfastd --native-addr 7630 --http-addr 7631
+if restart_with 'HOLDFAST_HTTP_ADDR=7631\n'; then exit 1; fi
+systemctl stop other
+override AmbientCapabilities=CAP_NET_BIND_SERVICE
+if restart_with 'HOLDFAST_HTTP_ADDR=443\n'; then exit 1; fi
+override 'AmbientCapabilities=CAP_NET_BIND_SERVICE\nCapabilityBoundingSet=CAP_NET_BIND_SERVICE'
+restart_with 'HOLDFAST_HTTP_ADDR=443\n'
+restart_with ''
+holdfastd check-service
+
 : 'The check follows drop-ins.'
 override 'Environment='
 if restart_with 'HOLDFAST_JOURNAL=always\n'; then exit 1; fi
