@@ -148,7 +148,7 @@ var unsupportedUnitPattern = regexp.MustCompile(`^(Bind(ReadOnly)?Paths|(ReadOnl
 // unsupported returns the names of such directives.
 func (u unit) unsupported() (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(u)) {
-		if len(u[name]) > 0 && unsupportedUnitPattern.MatchString(name + "=" + strings.Join(u[name], " ")) {
+		if len(u[name]) > 0 && unsupportedUnitPattern.MatchString(name+"="+strings.Join(u[name], " ")) {
 			names = append(names, name)
 		}
 	}
