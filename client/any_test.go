@@ -378,3 +378,25 @@ func TestCloseLeavesNoSpareGrant(t *testing.T) {
 		})
 	}
 }
+
+// The waits follow a redirect only after Close has begun, to a connection that did not exist then.
+func TestCloseEndsWaitsOnALaterConnection(t *testing.T) {
+	inBubble(t, 2, func(h *harness) {
+		h.nodes[1].Latency = time.Millisecond
+		h.client = h.newClient(h.addrs()[:1], WithObserver(func(e Event) {
+			if e.Kind == EventMoved {
+				time.Sleep(5 * time.Millisecond)
+			}
+		}))
+		h.takeAll()
+		waiting := h.startAcquireAny(h.Context(), WithWait(time.Minute))
+		time.Sleep(2 * time.Second)
+		h.nodes[1].SetRole(wire.RoleActive, "", "")
+		h.nodes[0].Demote(h.addrs()[1], "n2")
+		time.Sleep(time.Millisecond)
+		began := time.Now()
+		h.client.Close()
+		h.checkElapsed(began, 0, time.Second)
+		h.checkErr((<-waiting).err, ErrClosed)
+	})
+}
