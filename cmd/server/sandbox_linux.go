@@ -104,7 +104,10 @@ func (u unit) managedDirs() (dirs []string) {
 
 // allowsLowPorts reports whether the service's user gets the capability to listen on a port below 1024.
 func (u unit) allowsLowPorts() bool {
-	const capability = "CAP_NET_BIND_SERVICE"
+	grants := func(directive string) bool {
+		text := strings.ToUpper(strings.Join(u[directive], " "))
+		return strings.Contains(text, "CAP_NET_BIND_SERVICE") != strings.HasPrefix(text, "~") // ~ inverts the list
+	}
 	_, bounded := u["CapabilityBoundingSet"]
-	return slices.Contains(u.words("AmbientCapabilities"), capability) && (!bounded || slices.Contains(u.words("CapabilityBoundingSet"), capability))
+	return grants("AmbientCapabilities") && (!bounded || grants("CapabilityBoundingSet"))
 }

@@ -109,6 +109,8 @@ override AmbientCapabilities=CAP_NET_BIND_SERVICE
 if restart_with 'HOLDFAST_HTTP_ADDR=443\n'; then exit 1; fi
 override 'AmbientCapabilities=CAP_NET_BIND_SERVICE\nCapabilityBoundingSet=CAP_NET_BIND_SERVICE'
 restart_with 'HOLDFAST_HTTP_ADDR=443\n'
+override 'AmbientCapabilities=cap_net_bind_service\nCapabilityBoundingSet=~'
+restart_with 'HOLDFAST_HTTP_ADDR=443\n'
 restart_with ''
 holdfastd check-service
 
