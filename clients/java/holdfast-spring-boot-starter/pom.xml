@@ -14,6 +14,7 @@
     <module.name>holdfast.spring.boot.starter</module.name>
     <boot3.version>3.5.16</boot3.version>
     <boot4.version>4.2.0</boot4.version>
+    <h2.version>2.5.252</h2.version>
   </properties>
 
   <dependencies>
@@ -77,6 +78,12 @@
       <scope>provided</scope>
     </dependency>
     <dependency>
+      <groupId>jakarta.servlet</groupId>
+      <artifactId>jakarta.servlet-api</artifactId>
+      <version>6.0.0</version>
+      <scope>provided</scope>
+    </dependency>
+    <dependency>
       <groupId>net.javacrumbs.shedlock</groupId>
       <artifactId>shedlock-core</artifactId>
       <version>6.6.1</version>
@@ -105,6 +112,18 @@
       <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-test</artifactId>
       <version>${boot3.version}</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>jakarta.transaction</groupId>
+      <artifactId>jakarta.transaction-api</artifactId>
+      <version>2.0.1</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.junit.platform</groupId>
+      <artifactId>junit-platform-launcher</artifactId>
+      <version>6.1.3</version>
       <scope>test</scope>
     </dependency>
     <dependency>
@@ -138,8 +157,10 @@
           <execution>
             <id>default-test</id>
             <configuration>
+              <excludedGroups>web</excludedGroups>
               <classpathDependencyExcludes>
                 <exclude>org.springframework.boot:spring-boot-health</exclude>
+                <exclude>jakarta.servlet:*</exclude>
               </classpathDependencyExcludes>
             </configuration>
           </execution>
@@ -153,6 +174,7 @@
               <systemPropertyVariables>
                 <boot.major>4</boot.major>
               </systemPropertyVariables>
+              <excludedGroups>web</excludedGroups>
               <classpathDependencyExcludes>
                 <exclude>org.springframework*:*</exclude>
                 <exclude>io.projectreactor:*</exclude>
@@ -162,6 +184,7 @@
                 <exclude>org.apache.logging.log4j:*</exclude>
                 <exclude>org.yaml:*</exclude>
                 <exclude>jakarta.annotation:*</exclude>
+                <exclude>jakarta.servlet:*</exclude>
               </classpathDependencyExcludes>
               <additionalClasspathDependencies>
                 <dependency>
@@ -183,6 +206,95 @@
                   <groupId>org.springframework.boot</groupId>
                   <artifactId>spring-boot-jdbc</artifactId>
                   <version>${boot4.version}</version>
+                </dependency>
+              </additionalClasspathDependencies>
+            </configuration>
+          </execution>
+          <!-- These libraries would make every other test a web application with JPA, and hide that the starter needs neither. -->
+          <execution>
+            <id>web-boot-3</id>
+            <goals>
+              <goal>test</goal>
+            </goals>
+            <configuration>
+              <groups>web</groups>
+              <reportNameSuffix>boot-3</reportNameSuffix>
+              <systemPropertyVariables>
+                <boot.major>3</boot.major>
+              </systemPropertyVariables>
+              <classpathDependencyExcludes>
+                <exclude>org.springframework.boot:spring-boot-health</exclude>
+              </classpathDependencyExcludes>
+              <additionalClasspathDependencies>
+                <dependency>
+                  <groupId>org.springframework.boot</groupId>
+                  <artifactId>spring-boot-starter-data-jpa</artifactId>
+                  <version>${boot3.version}</version>
+                </dependency>
+                <dependency>
+                  <groupId>org.springframework.boot</groupId>
+                  <artifactId>spring-boot-starter-web</artifactId>
+                  <version>${boot3.version}</version>
+                </dependency>
+                <dependency>
+                  <groupId>org.springframework.boot</groupId>
+                  <artifactId>spring-boot-starter-test</artifactId>
+                  <version>${boot3.version}</version>
+                </dependency>
+                <dependency>
+                  <groupId>com.h2database</groupId>
+                  <artifactId>h2</artifactId>
+                  <version>${h2.version}</version>
+                </dependency>
+              </additionalClasspathDependencies>
+            </configuration>
+          </execution>
+          <execution>
+            <id>web-boot-4</id>
+            <goals>
+              <goal>test</goal>
+            </goals>
+            <configuration>
+              <groups>web</groups>
+              <reportNameSuffix>boot-4</reportNameSuffix>
+              <systemPropertyVariables>
+                <boot.major>4</boot.major>
+              </systemPropertyVariables>
+              <classpathDependencyExcludes>
+                <exclude>org.springframework*:*</exclude>
+                <exclude>io.projectreactor:*</exclude>
+                <exclude>io.micrometer:*</exclude>
+                <exclude>ch.qos.logback:*</exclude>
+                <exclude>org.slf4j:*</exclude>
+                <exclude>org.apache.logging.log4j:*</exclude>
+                <exclude>org.yaml:*</exclude>
+                <exclude>jakarta.annotation:*</exclude>
+              </classpathDependencyExcludes>
+              <additionalClasspathDependencies>
+                <dependency>
+                  <groupId>org.springframework.boot</groupId>
+                  <artifactId>spring-boot-starter-data-jpa</artifactId>
+                  <version>${boot4.version}</version>
+                </dependency>
+                <dependency>
+                  <groupId>org.springframework.boot</groupId>
+                  <artifactId>spring-boot-starter-web</artifactId>
+                  <version>${boot4.version}</version>
+                </dependency>
+                <dependency>
+                  <groupId>org.springframework.boot</groupId>
+                  <artifactId>spring-boot-starter-actuator</artifactId>
+                  <version>${boot4.version}</version>
+                </dependency>
+                <dependency>
+                  <groupId>org.springframework.boot</groupId>
+                  <artifactId>spring-boot-starter-jdbc-test</artifactId>
+                  <version>${boot4.version}</version>
+                </dependency>
+                <dependency>
+                  <groupId>com.h2database</groupId>
+                  <artifactId>h2</artifactId>
+                  <version>${h2.version}</version>
                 </dependency>
               </additionalClasspathDependencies>
             </configuration>

@@ -16,6 +16,8 @@ func followSpring(t *testing.T, r *reader) {
 		r.block("class OrderService"): tests + "OrderService.java",
 		r.block("CurrentLock"):        tests + "TransactionTest.java",
 		r.block("class Scheduler"):    tests + "Scheduler.java",
+		r.block("acquireAll"):         tests + "Transfers.java",
+		r.block("@JdbcTest"):          "holdfast-spring-boot-starter/src/test/resources/shop/OrderServiceTest.java",
 		r.block("spring.lifecycle"):   tests + "LeaderSampleTest.java",
 		r.block("@SpringBootTest"):    "example/src/test/java/example/ReportJobTest.java",
 

@@ -18,15 +18,18 @@ import java.lang.annotation.Target;
  * that. The method's own exception takes precedence, and a failed release is only logged.
  *
  * <p>Each attribute may have property placeholders. Durations are Spring Boot's, such as {@code 500ms} or {@code 5s}.
+ *
+ * <p>It can be a meta-annotation of your own method annotation, whose attributes override these with {@code @AliasFor}.
  */
 @Documented
 @Retention(RetentionPolicy.RUNTIME)
-@Target(ElementType.METHOD)
+@Target({ElementType.METHOD, ElementType.ANNOTATION_TYPE})
 public @interface HoldfastLock {
     /**
      * The key, such as <code>orders/#{#order.id}</code>. Its SpEL parts can use each parameter by its name, or by its position as
-     * {@code #p0}. A part that is null, names no parameter or has no {@code toString} of its own fails the call with
-     * {@code IllegalArgumentException}. The property {@code holdfast.key-prefix} does not apply.
+     * {@code #p0} or {@code #a0}, and a bean as {@code @name}. A part that is null or has no {@code toString} of its own, such as an
+     * array, fails the call with {@code IllegalArgumentException}. A mistake that would fail every call, such as an unknown name, stops
+     * the start. A collection is one key. The property {@code holdfast.key-prefix} does not apply.
      *
      * <p>A null must not reach {@code +} or a method either, so give a default with {@code ?:}. A part may be evaluated more than once.
      */

@@ -7,6 +7,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
@@ -24,12 +25,14 @@ import org.springframework.util.ReflectionUtils;
 /** Finds the {@link HoldfastLock} methods, and intercepts them. Spring creates advisors early, so it depends on no bean. */
 @SuppressWarnings("serial") // it is never serialized
 final class LockAdvisor extends StaticMethodMatcherPointcutAdvisor implements ApplicationContextAware {
-    private static final String TRANSACTION_ADVISOR = "org.springframework.transaction.config.internalTransactionAdvisor";
+    static final String TRANSACTION_ADVISOR = "org.springframework.transaction.config.internalTransactionAdvisor";
 
     @SuppressWarnings("NullAway.Init")
     private ApplicationContext context;
     private final Map<Class<?>, Map<Method, LockedMethod>> byClass = new ConcurrentHashMap<>();
+    private final Set<Method> reviewed = ConcurrentHashMap.newKeySet(); // the annotated methods whose keys have had their warning, if any
     private volatile @Nullable Holdfast client;
+    private volatile boolean started;
 
     LockAdvisor() {
         setClassFilter(type -> !methodsOf(type).isEmpty());
@@ -68,9 +71,28 @@ final class LockAdvisor extends StaticMethodMatcherPointcutAdvisor implements Ap
     Map<Method, LockedMethod> methodsOf(Class<?> beanClass) {
         return byClass.computeIfAbsent(ClassUtils.getUserClass(beanClass), type -> {
             Map<Method, LockedMethod> methods = new HashMap<>();
-            annotationsOf(type).forEach((method, found) -> methods.put(method, new LockedMethod(type, method, found, context.getEnvironment())));
+            annotationsOf(type).forEach((method, found) -> methods.put(method, new LockedMethod(type, method, found, context)));
             return methods;
         });
+    }
+
+    /** Returns the locked methods of all classes that it has seen, including those of a factory bean's products. */
+    List<LockedMethod> methods() {
+        return byClass.values().stream().flatMap(methods -> methods.values().stream()).toList();
+    }
+
+    /** Call it once all beans are registered, because a key can refer to any. A class that appears later gets its warnings when it is called. */
+    void checkKeys() {
+        methods().forEach(LockedMethod::checkKey);
+        methods().forEach(this::warnOfKey);
+        started = true;
+    }
+
+    private void warnOfKey(LockedMethod method) {
+        boolean first = reviewed.add(method.annotated);
+        if (first) {
+            method.warnOfKey();
+        }
     }
 
     @Nullable LockedMethod find(Method method, Class<?> type) {
@@ -80,10 +102,16 @@ final class LockAdvisor extends StaticMethodMatcherPointcutAdvisor implements Ap
     private @Nullable Object invoke(MethodInvocation call) throws Throwable {
         Class<?> type = Objects.requireNonNull(call.getThis()).getClass();
         LockedMethod method = Objects.requireNonNull(find(call.getMethod(), type));
+        if (started && !reviewed.contains(method.annotated)) {
+            warnOfKey(method);
+        }
         return new LockedCall(method, method.lockFor(client(), call.getArguments()), call).run();
     }
 
     private static Map<Method, MergedAnnotation<HoldfastLock>> annotationsOf(Class<?> type) {
+        if (MergedAnnotations.from(type, MergedAnnotations.SearchStrategy.TYPE_HIERARCHY).isPresent(HoldfastLock.class)) {
+            throw new IllegalStateException("@HoldfastLock on " + type.getName() + ": it locks nothing on a class; annotate the methods");
+        }
         Map<Method, MergedAnnotation<HoldfastLock>> annotations = new HashMap<>();
         for (Method declared : declaredMethods(type)) {
             var annotation = MergedAnnotations.from(declared, MergedAnnotations.SearchStrategy.TYPE_HIERARCHY).get(HoldfastLock.class);

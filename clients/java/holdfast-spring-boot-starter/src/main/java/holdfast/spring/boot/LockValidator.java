@@ -4,6 +4,7 @@ import java.lang.reflect.Modifier;
 import java.util.Arrays;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import org.apache.commons.logging.LogFactory;
 import org.springframework.aop.framework.autoproxy.AbstractAdvisorAutoProxyCreator;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.factory.SmartInitializingSingleton;
@@ -13,7 +14,7 @@ import org.springframework.beans.factory.config.SmartInstantiationAwareBeanPostP
 import org.springframework.beans.factory.support.DefaultListableBeanFactory;
 import org.springframework.core.PriorityOrdered;
 
-/** Fails the start if a {@link HoldfastLock} method would not be locked as promised, even that of a lazy bean. */
+/** Fails the start if a {@link HoldfastLock} method would not be locked as promised, even that of a lazy bean, and warns if it may not be. */
 @SuppressWarnings("NullAway.Init")
 final class LockValidator implements BeanFactoryPostProcessor, PriorityOrdered, SmartInitializingSingleton {
     private DefaultListableBeanFactory beans;
@@ -58,6 +59,10 @@ final class LockValidator implements BeanFactoryPostProcessor, PriorityOrdered, 
             if (type != null && !Modifier.isAbstract(type.getModifiers())) {
                 check(name, type);
             }
+        }
+        advisor.checkKeys();
+        if (!advisor.methods().isEmpty() && OpenInView.isOn(beans)) {
+            LogFactory.getLog(HoldfastLock.class).warn(OpenInView.WARNING);
         }
     }
 

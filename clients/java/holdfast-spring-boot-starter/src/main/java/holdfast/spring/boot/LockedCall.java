@@ -10,24 +10,18 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.Phaser;
 import org.aopalliance.intercept.MethodInvocation;
-import org.apache.commons.logging.Log;
-import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
-import org.springframework.transaction.support.TransactionSynchronizationManager;
-import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 
 /** One call of a {@link HoldfastLock} method, from the acquire to the release. */
 record LockedCall(LockedMethod method, FencedLock lock, MethodInvocation call) {
-    private static final Log LOG = LogFactory.getLog(HoldfastLock.class);
-    private static final boolean HAS_TRANSACTIONS =
-            ClassUtils.isPresent("org.springframework.transaction.support.TransactionSynchronizationManager", LockedCall.class.getClassLoader());
-
     @Nullable Object run() throws Throwable {
         acquire();
         Throwable failure = null;
         try {
-            warnOfOpenTransaction();
+            if (lock.getHoldCount() <= 1) {
+                method.warnOfOpenTransaction(call);
+            }
             Object result = CurrentLock.proceedWith(lock.grant(), call);
             if (result instanceof Future<?> future) {
                 failure = await(future);
@@ -52,17 +46,6 @@ record LockedCall(LockedMethod method, FencedLock lock, MethodInvocation call) {
             NotAcquiredException error = new NotAcquiredException(method.name + ": the wait was interrupted");
             error.initCause(e);
             throw error;
-        }
-    }
-
-    private void warnOfOpenTransaction() {
-        if (!HAS_TRANSACTIONS || !TransactionSynchronizationManager.isActualTransactionActive() || lock.getHoldCount() > 1) {
-            return;
-        }
-        boolean warned = method.warnedOfTransaction.getAndSet(true);
-        if (!warned) {
-            LOG.warn(method.name + ": the caller's transaction is already open, so the lock may be released before the commit, "
-                    + "and the next holder can read old data; take the lock outside that transaction");
         }
     }
 
@@ -95,7 +78,7 @@ record LockedCall(LockedMethod method, FencedLock lock, MethodInvocation call) {
             }
             failure.addSuppressed(loss);
         } catch (HoldfastException e) {
-            LOG.warn(method.name + ": the release has failed: " + e.getMessage());
+            method.warn("the release has failed: " + e.getMessage());
         }
     }
 }

@@ -15,24 +15,31 @@ import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import org.aopalliance.intercept.MethodInvocation;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.InitializingBean;
 import org.springframework.beans.factory.config.BeanDefinition;
 import org.springframework.beans.factory.support.AbstractBeanDefinition;
 import org.springframework.boot.convert.DurationStyle;
+import org.springframework.context.ApplicationContext;
+import org.springframework.context.expression.BeanFactoryResolver;
 import org.springframework.core.ReactiveAdapterRegistry;
 import org.springframework.core.ResolvableType;
 import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.core.annotation.MergedAnnotation;
 import org.springframework.core.annotation.MergedAnnotations;
-import org.springframework.core.env.Environment;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.util.ClassUtils;
 
 /** A {@link HoldfastLock} method of one class, with its validated attributes. Every error names the method. */
 final class LockedMethod {
+    private static final Log LOG = LogFactory.getLog(HoldfastLock.class);
+    private static final boolean HAS_TRANSACTIONS =
+            ClassUtils.isPresent("org.springframework.transaction.support.TransactionSynchronizationManager", LockedMethod.class.getClassLoader());
     /** Reactive types that Spring's registry knows only with Reactor, and the results that Spring MVC completes later. */
     private static final Set<String> DEFERRED_TYPES = Set.of("java.util.concurrent.Flow$Publisher", "org.reactivestreams.Publisher",
             "kotlinx.coroutines.flow.Flow", "kotlinx.coroutines.Job", "java.util.concurrent.Callable",
@@ -41,22 +48,26 @@ final class LockedMethod {
 
     final String name;
     final Duration maxWait;
-    final AtomicBoolean warnedOfTransaction = new AtomicBoolean();
+    final Method annotated; // the key uses its parameters' names, which an override may change
 
+    private final AtomicBoolean warnedOfTransaction = new AtomicBoolean();
+    private final AtomicBoolean warnedOfCollection = new AtomicBoolean();
     private final Method method;
     private final MergedAnnotation<HoldfastLock> annotation;
-    private final Environment environment;
+    private final ApplicationContext context;
     private final KeyTemplate key;
     private final LockOptions options;
 
-    LockedMethod(Class<?> type, Method method, MergedAnnotation<HoldfastLock> annotation, Environment environment) {
+    LockedMethod(Class<?> type, Method method, MergedAnnotation<HoldfastLock> annotation, ApplicationContext context) {
         this.method = method;
         this.annotation = annotation;
-        this.environment = environment;
+        this.context = context;
         name = "@HoldfastLock on " + ClassUtils.getQualifiedMethodName(method, type);
         checkInterceptable(type);
         checkEndsWithItsWork(type);
-        Method annotated = (Method) Objects.requireNonNull(annotation.getSource()); // an override may rename the parameters
+        annotated = (Method) Objects.requireNonNull(annotation.getSource());
+        long locks = MergedAnnotations.from(annotated).stream(HoldfastLock.class).map(MergedAnnotation::getMetaTypes).distinct().count();
+        require(locks <= 1, "its annotations contain more than one lock; keep one, or use Holdfast.acquireAll");
         key = attribute("key", text -> new KeyTemplate(text, annotated));
         maxWait = attribute("maxWait", DurationStyle::detectAndParse);
         require(!maxWait.isNegative(), "maxWait: must not be negative");
@@ -66,7 +77,42 @@ final class LockedMethod {
     }
 
     FencedLock lockFor(Holdfast client, @Nullable Object[] arguments) {
-        return explained("key", () -> client.lock(key.evaluate(arguments), options));
+        return explained("key", () -> client.lock(key.evaluate(arguments, new BeanFactoryResolver(context), this::warnOfCollection), options));
+    }
+
+    /** Throws if the key would fail at every call. */
+    void checkKey() {
+        String failure = new KeyReview(key, context::containsBean).failure();
+        require(failure == null, "key: " + failure);
+    }
+
+    void warnOfKey() {
+        Set<String> mistakes = new KeyReview(key, context::containsBean).mistakes();
+        if (!mistakes.isEmpty()) {
+            warn("key: " + String.join(". ", mistakes));
+        }
+    }
+
+    void warnOfOpenTransaction(MethodInvocation call) {
+        if (HAS_TRANSACTIONS && !warnedOfTransaction.get() && CallersTransaction.isJoinedBy(call, context)) {
+            warnOnce(warnedOfTransaction, "the caller's transaction is already open, so the lock may be released before the commit, "
+                    + "and the next holder can read old data; take the lock outside that transaction");
+        }
+    }
+
+    void warn(String problem) {
+        LOG.warn(name + ": " + problem);
+    }
+
+    private void warnOfCollection(String problem) {
+        warnOnce(warnedOfCollection, "key: " + problem);
+    }
+
+    private void warnOnce(AtomicBoolean warned, String problem) {
+        boolean repeated = warned.getAndSet(true);
+        if (!repeated) {
+            warn(problem);
+        }
     }
 
     /** Checks that there is a client, and that it accepts the key's literal text. Nothing is sent. */
@@ -137,7 +183,7 @@ final class LockedMethod {
     }
 
     private <T> T attribute(String attribute, Function<String, T> parse) {
-        return explained(attribute, () -> parse.apply(environment.resolveRequiredPlaceholders(annotation.getString(attribute))));
+        return explained(attribute, () -> parse.apply(context.getEnvironment().resolveRequiredPlaceholders(annotation.getString(attribute))));
     }
 
     private <T> T explained(String subject, Supplier<T> step) {

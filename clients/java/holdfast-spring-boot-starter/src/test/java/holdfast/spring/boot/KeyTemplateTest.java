@@ -67,6 +67,6 @@ class KeyTemplateTest {
     }
 
     private static String key(String template, Order order, Object note) {
-        return new KeyTemplate(template, Orders.class.getMethods()[0]).evaluate(new Object[] {order, note});
+        return new KeyTemplate(template, Orders.class.getMethods()[0]).evaluate(new Object[] {order, note}, (context, name) -> name, warning -> {});
     }
 }

@@ -17,6 +17,10 @@ import holdfast.NoActiveException;
 import holdfast.NotAcquiredException;
 import holdfast.testing.Cluster;
 import java.io.IOException;
+import java.lang.annotation.ElementType;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
+import java.lang.annotation.Target;
 import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.Callable;
@@ -31,8 +35,14 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.cache.CacheManager;
+import org.springframework.cache.annotation.Cacheable;
+import org.springframework.cache.annotation.EnableCaching;
+import org.springframework.cache.concurrent.ConcurrentMapCacheManager;
 import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Import;
+import org.springframework.core.annotation.AliasFor;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.scheduling.annotation.EnableAsync;
 
@@ -45,7 +55,32 @@ class LockAnnotationTest extends ApplicationTestBase {
     private final String id = "order-" + System.nanoTime();
     private final String key = "orders/" + id;
 
+    @Retention(RetentionPolicy.RUNTIME)
+    @Target(ElementType.METHOD)
+    @HoldfastLock(key = "orders/#{#id}", maxWait = "0s", lease = "10m")
+    @interface OrderLock {
+        @AliasFor(annotation = HoldfastLock.class, attribute = "key")
+        String value() default "orders/#{#id}";
+    }
+
     static class Orders {
+        @OrderLock
+        public Grant composed(String id) {
+            assertEquals(9, CurrentLock.grant().remaining().toMinutes());
+            return CurrentLock.grant();
+        }
+
+        @OrderLock("archive/#{#name}")
+        public String aliased(String name) {
+            return CurrentLock.grant().key();
+        }
+
+        @Cacheable("orders")
+        @HoldfastLock(key = "orders/#{#id}", maxWait = "0s")
+        public long cached(String id) {
+            return CurrentLock.grant().token();
+        }
+
         @HoldfastLock(key = "${folder}/#{#id}", maxWait = "${wait:0s}")
         public <T> T run(String id, Callable<T> work) throws Exception {
             return work.call();
@@ -69,8 +104,14 @@ class LockAnnotationTest extends ApplicationTestBase {
     }
 
     @EnableAsync
+    @EnableCaching
     @Import(Orders.class)
-    static class Shop extends Plain {}
+    static class Shop extends Plain {
+        @Bean
+        CacheManager caches() {
+            return new ConcurrentMapCacheManager();
+        }
+    }
 
     @BeforeAll
     static void startApplication() {
@@ -103,6 +144,20 @@ class LockAnnotationTest extends ApplicationTestBase {
             return null;
         });
         assertThrows(IllegalStateException.class, CurrentLock::grant);
+    }
+
+    @Test
+    void composedAnnotationLocksWithItsAttributesAndAliases() {
+        assertEquals(key, orders.composed(id).key());
+        assertEquals("archive/" + id, orders.aliased(id));
+    }
+
+    @Test
+    void cacheHitTakesTheLock() throws Exception {
+        assertEquals(orders.cached(id), orders.cached(id));
+        try (Grant held = other.acquire(key)) {
+            assertThrows(NotAcquiredException.class, () -> orders.cached(id));
+        }
     }
 
     @Test

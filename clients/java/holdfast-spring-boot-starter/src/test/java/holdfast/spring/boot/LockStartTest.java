@@ -10,6 +10,8 @@ import static org.junit.jupiter.api.Assertions.fail;
 import holdfast.Holdfast;
 import holdfast.testing.Cluster;
 import jakarta.annotation.PostConstruct;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Callable;
@@ -84,6 +86,34 @@ class LockStartTest extends ApplicationTestBase {
         @HoldfastLock(key = "'orders/' + #id")
         void work(String id) {}
     }
+
+    static class Misspelled {
+        @HoldfastLock(key = "orders/#{#idd}")
+        void work(String id) {}
+    }
+
+    static class MissingBean {
+        @HoldfastLock(key = "orders/#{@missing.of(#id)}")
+        void work(String id) {}
+    }
+
+    static class Varargs {
+        @HoldfastLock(key = "orders/#{#ids}")
+        void work(long... ids) {}
+    }
+
+    @Retention(RetentionPolicy.RUNTIME)
+    @HoldfastLock(key = "k")
+    @interface Exclusive {}
+
+    static class TwoLocks {
+        @Exclusive
+        @HoldfastLock(key = "other")
+        void work() {}
+    }
+
+    @Exclusive
+    static class OnTheClass {}
 
     static class Placeholder {
         @HoldfastLock(key = "${missing}")
@@ -260,6 +290,10 @@ class LockStartTest extends ApplicationTestBase {
                 Arguments.of(Unclosed.class, "key: "),
                 Arguments.of(Control.class, "control characters"),
                 Arguments.of(NoBraces.class, "inside #{...}"),
+                Arguments.of(Misspelled.class, "key: #idd names no parameter; write #id"),
+                Arguments.of(MissingBean.class, "no bean named missing"),
+                Arguments.of(Varargs.class, "acquireAll"),
+                Arguments.of(TwoLocks.class, "more than one lock"),
                 Arguments.of(Placeholder.class, "missing"),
                 Arguments.of(Wait.class, "maxWait: "),
                 Arguments.of(NegativeWait.class, "maxWait: "),
@@ -296,6 +330,12 @@ class LockStartTest extends ApplicationTestBase {
             String message = assertThrows(RuntimeException.class, with(type)::run).getMessage();
             assertTrue(message.contains("init or destroy method"), message);
         }
+    }
+
+    @Test
+    void composedAnnotationOnAClassFailsTheStart() {
+        String message = NestedExceptionUtils.getMostSpecificCause(assertThrows(RuntimeException.class, with(OnTheClass.class)::run)).getMessage();
+        assertTrue(message.contains("OnTheClass: it locks nothing on a class"), message);
     }
 
     @Test

@@ -78,7 +78,7 @@ class TransactionTest extends ApplicationTestBase {
         }
     }
 
-    @Import({OrderService.class, Steps.class})
+    @Import({OrderService.class, Steps.class, Transfers.class, Accounts.class})
     static class Shop extends Plain {
         @Bean
         DataSource dataSource() {
@@ -148,6 +148,24 @@ class TransactionTest extends ApplicationTestBase {
             assertEquals(List.of(0, 0), items());
             assertThrows(LockLostException.class, () -> holdfast.withLock("items", grant -> steps.moveItemWithTheDefaultRule(loss)));
             assertEquals(List.of(-1, 0), items());
+        }
+    }
+
+    @Test
+    void oppositeTransfersLoseNoUpdateAndDoNotDeadlock() throws Exception {
+        try (var application = start(Shop.class)) {
+            Transfers transfers = application.getBean(Transfers.class);
+            List<Future<?>> calls = new ArrayList<>();
+            for (int from : List.of(0, 1, 0, 1, 0, 1)) {
+                calls.add(threads.submit(() -> {
+                    transfers.transfer(from, 1 - from, from == 0 ? 10 : 1);
+                    return null;
+                }));
+            }
+            for (Future<?> call : calls) {
+                call.get();
+            }
+            assertEquals(List.of(-27, 27), items());
         }
     }
 
