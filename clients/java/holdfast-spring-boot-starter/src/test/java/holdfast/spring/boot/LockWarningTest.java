@@ -4,6 +4,7 @@ import static holdfast.spring.boot.IgnoredPropertiesTest.logOf;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import holdfast.testing.Cluster;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -21,6 +22,8 @@ import org.springframework.context.annotation.Import;
 import org.springframework.context.annotation.Lazy;
 import org.springframework.context.annotation.Scope;
 import org.springframework.context.annotation.ScopedProxyMode;
+import org.springframework.context.support.GenericApplicationContext;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 
 /** When an application is warned of its keys, and that they lock the same in spite of it. */
 class LockWarningTest extends ApplicationTestBase {
@@ -99,6 +102,35 @@ class LockWarningTest extends ApplicationTestBase {
             assertEquals("", logOf(() -> assertEquals("orders/{1=2}", orders.ship(Map.of(1, 2)))));
             assertWarns(logOf(() -> assertEquals("orders/1", orders.pack(Set.of(1)))), "Orders.pack: key: #ids", "acquireAll");
         });
+    }
+
+    @Test
+    void collectionWarningDoesNotHideTheTransactionWarning() {
+        run(Shop.class, application -> {
+            Orders orders = application.getBean(Orders.class);
+            assertWarns(logOf(() -> orders.ship(List.of(1, 2))), "Orders.ship: key: #ids", "acquireAll");
+            TransactionSynchronizationManager.setActualTransactionActive(true);
+            try {
+                assertWarns(logOf(() -> orders.ship(List.of(1, 2))), "Orders.ship: the caller's transaction", "take the lock outside");
+            } finally {
+                TransactionSynchronizationManager.setActualTransactionActive(false);
+            }
+        });
+    }
+
+    @Test
+    void keyCanUseABeanOfTheParentContext() {
+        Map<String, Object> variables = Map.of("HOLDFAST_ADDRS", server.address(0), "HOLDFAST_AUTH_TOKEN", Cluster.TOKEN);
+        try (var parent = new GenericApplicationContext()) {
+            parent.getBeanFactory().registerSingleton("names", (LongFunction<String>) count -> "n" + count);
+            parent.refresh();
+            assertEquals("", logOf(() -> {
+                var child = builder(LockStartTest.Small.class, variables, "logging.level.holdfast=warn").sources(Orders.class).parent(parent);
+                try (var application = child.run()) {
+                    assertEquals("{orders}/n1", application.getBean(Orders.class).count(List.of(1L)));
+                }
+            }));
+        }
     }
 
     @Test
