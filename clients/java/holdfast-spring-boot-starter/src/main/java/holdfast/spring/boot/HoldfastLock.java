@@ -28,7 +28,7 @@ public @interface HoldfastLock {
     /**
      * The key, such as <code>orders/#{#order.id}</code>. Its SpEL parts can use each parameter by its name, or by its position as
      * {@code #p0} or {@code #a0}, and a bean as {@code @name}. A part that is null or has no {@code toString} of its own, such as an
-     * array, fails the call with {@code IllegalArgumentException}. A mistake that would fail every call, such as an unknown name, stops
+     * array, fails the call with {@code IllegalArgumentException}. An unknown parameter or bean that would fail every call stops
      * the start. A collection is one key. The property {@code holdfast.key-prefix} does not apply.
      *
      * <p>A null must not reach {@code +} or a method either, so give a default with {@code ?:}. A part may be evaluated more than once.

@@ -36,6 +36,7 @@ final class KeyReview {
     /** Literal text such as <code>{order.id}</code> or {@code #order.id}. */
     private static final Pattern PLACEHOLDER =
             Pattern.compile("(?U)\\{(?<braced>\\w+)(?<bracedPath>(\\.\\w+)*)}|#(?<word>[^\\W\\d]\\w*)(?<path>(\\.\\w+)*)");
+    private static final Pattern ID_OR_POSITION = Pattern.compile("id|.*(Id|ID|_id)|\\d");
 
     private final Parameters parameters;
     private final Predicate<String> isBean;
@@ -51,9 +52,10 @@ final class KeyReview {
                 failure = first(failure, first(visit(spel.getAST(), false, false), checkText(spel.getAST())));
             }
         }
+        boolean constant = key.parts.stream().noneMatch(SpelExpression.class::isInstance);
         Matcher text = PLACEHOLDER.matcher(key.example());
         while (text.find()) {
-            checkLiteral(text);
+            checkLiteral(text, constant);
         }
     }
 
@@ -67,13 +69,19 @@ final class KeyReview {
         return mistakes;
     }
 
-    /** A hash tag or a channel's name is no mistake, so the text must resemble a parameter that the key does not use. */
-    private void checkLiteral(Matcher text) {
+    /**
+     * A hash tag or a channel's name is no mistake, so the text must resemble a parameter that the key does not use. In a constant key,
+     * it is enough that it looks like an id or a position.
+     */
+    private void checkLiteral(Matcher text, boolean constant) {
         boolean braced = text.group("braced") != null;
-        Integer position = braced ? parameters.position(text.group("braced")) : parameters.resembling(text.group("word"));
+        String word = text.group(braced ? "braced" : "word");
+        Integer position = braced && !constant ? parameters.position(word) : parameters.resembling(word);
+        String advice = text.group() + " is plain text, so calls with different arguments lock the same key; write ";
         if (position != null && !used.contains(position)) {
-            String spelling = "#{#" + parameters.name(position) + text.group(braced ? "bracedPath" : "path") + "}";
-            mistakes.add(text.group() + " is plain text, so calls with different arguments lock the same key; write " + spelling);
+            mistakes.add(advice + "#{#" + parameters.name(position) + text.group(braced ? "bracedPath" : "path") + "}");
+        } else if (constant && !parameters.isEmpty() && ID_OR_POSITION.matcher(word).matches()) {
+            mistakes.add(advice + "an expression such as #{#" + parameters.name(0) + "}");
         }
     }
 
@@ -133,10 +141,11 @@ final class KeyReview {
             return parameters.unknown(target.toStringAST());
         }
         Class<?> type = exactType(target);
-        if (type == null || type.isArray() || type == Class.class) { // SpEL adds members to these
+        // SpEL adds members to arrays and classes, and finds a Kotlin class's properties under other names.
+        if (type == null || type == Class.class || !(type.isRecord() || type.getName().startsWith("java."))) {
             return null;
         }
-        Pattern accessor = Pattern.compile("(?iu)(get|is)?" + Pattern.quote(name) + "(-.*)?"); // Kotlin can add a suffix
+        Pattern accessor = Pattern.compile("(?iu)(get|is)?" + Pattern.quote(name) + "([-$].*)?"); // in a record, Kotlin can add a suffix
         boolean found = Stream.<Member>concat(Stream.of(type.getMethods()), Stream.of(type.getFields()))
                 .map(Member::getName).anyMatch(accessor.asMatchPredicate());
         return found ? null : target.toStringAST() + " has the type " + type.getSimpleName() + ", which has no public member " + name;

@@ -30,6 +30,10 @@ final class Parameters {
         }
     }
 
+    boolean isEmpty() {
+        return names.isEmpty();
+    }
+
     @Nullable Integer position(String variable) {
         return positions.get(variable);
     }

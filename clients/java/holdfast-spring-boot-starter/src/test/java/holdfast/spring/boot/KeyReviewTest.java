@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.lang.reflect.Method;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -24,6 +25,17 @@ class KeyReviewTest {
 
     interface Orders {
         void ship(long id, Order order, String note, List<Order> others, long[] numbers, Map<String, String> zones, Object anything);
+    }
+
+    /** As Kotlin compiles an internal property, which SpEL finds through Kotlin's reflection. */
+    public static final class Compiled {
+        public String getTenant$app() {
+            return "";
+        }
+    }
+
+    interface Tenants {
+        void ship(Compiled order);
     }
 
     interface Shadowing {
@@ -65,6 +77,9 @@ class KeyReviewTest {
         orders/#ID                           | orders/#ID        | write #{#id}
         orders/#orderId                      | orders/#orderId   | write #{#id}
         orders/#odrer.id                     | orders/#odrer.id  | write #{#order.id}
+        orders/{orderId}                     | orders/{orderId}  | write #{#id}
+        orders/{idd}                         | orders/{idd}      | write #{#id}
+        orders/{0}                           | orders/{0}        | such as #{#id}
         {note}/#{#id}                        | {note}/7          | write #{#note}
         /#{#id ?: #idd}                      | /7                | #idd names no parameter
         /#{#id > 0 ? #id : #idd}             | /7                | #idd names no parameter
@@ -120,7 +135,24 @@ class KeyReviewTest {
         Method unnamed = Executor.class.getMethods()[0]; // the JDK is compiled without -parameters
         assertEquals("#id names no parameter; write #p0, or compile with -parameters to use names", review("/#{#id}", unnamed).failure());
         assertEquals(Set.of(), review("{jobs}/#p01/#{#a0}", unnamed).mistakes());
+        for (String key : List.of("jobs/{id}", "jobs/#id", "jobs/{jobId}")) {
+            assertTrue(review(key, unnamed).mistakes().toString().contains("write an expression such as #{#p0}"), key);
+        }
+        assertEquals(Set.of(), review("{grid}/#paid", unnamed).mistakes());
+        assertEquals(Set.of(), review("jobs/{id}", Runnable.class.getMethods()[0]).mistakes());
         assertTrue(review("jobs/#a0", unnamed).mistakes().toString().contains("write #{#p0}"));
+    }
+
+    @Test
+    void membersOfOtherClassesThanRecordsAreNotGuessed() {
+        assertEquals(Set.of(), review("/#{#order.tenant}", Tenants.class.getMethods()[0]).mistakes());
+    }
+
+    @Test
+    void compoundKeyIsNoCollection() {
+        List<String> warnings = new ArrayList<>();
+        assertEquals("/[7, 8]", new KeyTemplate("/#{{#id, #order.id}}", SHIP).evaluate(ARGUMENTS, (context, name) -> name, warnings::add));
+        assertEquals(List.of(), warnings);
     }
 
     private static KeyReview review(String template, Method method) {
