@@ -104,9 +104,15 @@ func (u unit) managedDirs() (dirs []string) {
 
 // allowsLowPorts reports whether the service's user gets the capability to listen on a port below 1024.
 func (u unit) allowsLowPorts() bool {
-	grants := func(directive string) bool {
-		text := strings.ToUpper(strings.Join(u[directive], " "))
-		return strings.Contains(text, "CAP_NET_BIND_SERVICE") != strings.HasPrefix(text, "~") // ~ inverts the list
+	grants := func(directive string) (granted bool) {
+		for _, line := range u[directive] {
+			if line == "~" { // all
+				granted = true
+			} else if strings.Contains(strings.ToUpper(line), "CAP_NET_BIND_SERVICE") {
+				granted = !strings.HasPrefix(line, "~")
+			}
+		}
+		return granted
 	}
 	_, bounded := u["CapabilityBoundingSet"]
 	return grants("AmbientCapabilities") && (!bounded || grants("CapabilityBoundingSet"))

@@ -105,8 +105,10 @@ done
 systemd-run --unit other --service-type notify holdfastd --native-addr 7630 --http-addr 7631
 if restart_with 'HOLDFAST_HTTP_ADDR=7631\n'; then exit 1; fi
 systemctl stop other
-override AmbientCapabilities=CAP_NET_BIND_SERVICE
-if restart_with 'HOLDFAST_HTTP_ADDR=443\n'; then exit 1; fi
+for bounding in '' CapabilityBoundingSet=~CAP_SYS_ADMIN; do
+    override "AmbientCapabilities=CAP_NET_BIND_SERVICE\n$bounding"
+    if restart_with 'HOLDFAST_HTTP_ADDR=443\n'; then exit 1; fi
+done
 override 'AmbientCapabilities=CAP_NET_BIND_SERVICE\nCapabilityBoundingSet=CAP_NET_BIND_SERVICE'
 restart_with 'HOLDFAST_HTTP_ADDR=443\n'
 override 'AmbientCapabilities=cap_net_bind_service\nCapabilityBoundingSet=~'
