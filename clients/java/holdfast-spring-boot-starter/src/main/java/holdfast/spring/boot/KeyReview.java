@@ -10,6 +10,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
+import org.springframework.core.KotlinDetector;
 import org.springframework.expression.Expression;
 import org.springframework.expression.spel.SpelNode;
 import org.springframework.expression.spel.ast.Assign;
@@ -142,10 +143,11 @@ final class KeyReview {
         }
         Class<?> type = exactType(target);
         // SpEL adds members to arrays and classes, and finds a Kotlin class's properties under other names.
-        if (type == null || type == Class.class || !(type.isRecord() || type.getName().startsWith("java."))) {
+        if (type == null || type == Class.class || KotlinDetector.isKotlinType(type)
+                || !(type.isRecord() || type.getName().startsWith("java."))) {
             return null;
         }
-        Pattern accessor = Pattern.compile("(?iu)(get|is)?" + Pattern.quote(name) + "([-$].*)?"); // in a record, Kotlin can add a suffix
+        Pattern accessor = Pattern.compile("(?iu)(get|is)?" + Pattern.quote(name));
         boolean found = Stream.<Member>concat(Stream.of(type.getMethods()), Stream.of(type.getFields()))
                 .map(Member::getName).anyMatch(accessor.asMatchPredicate());
         return found ? null : target.toStringAST() + " has the type " + type.getSimpleName() + ", which has no public member " + name;

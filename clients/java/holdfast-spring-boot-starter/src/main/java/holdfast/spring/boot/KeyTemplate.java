@@ -17,7 +17,6 @@ import org.springframework.expression.spel.ExpressionState;
 import org.springframework.expression.spel.SpelNode;
 import org.springframework.expression.spel.ast.CompoundExpression;
 import org.springframework.expression.spel.ast.Elvis;
-import org.springframework.expression.spel.ast.InlineList;
 import org.springframework.expression.spel.ast.MethodReference;
 import org.springframework.expression.spel.ast.OpPlus;
 import org.springframework.expression.spel.ast.Ternary;
@@ -69,8 +68,7 @@ final class KeyTemplate {
         context.setBeanResolver(beans);
         StringBuilder key = new StringBuilder();
         for (Expression part : parts) {
-            boolean compound = part instanceof SpelExpression list && list.getAST() instanceof InlineList; // as in {#row, #seat}
-            key.append(text(part.getExpressionString(), part.getValue(context), compound ? warning -> {} : onCollection));
+            key.append(text(part.getExpressionString(), part.getValue(context), onCollection));
             if (part instanceof SpelExpression spel) {
                 checkOperands(spel.getAST(), new ExpressionState(context), onCollection);
             }

@@ -27,9 +27,9 @@ class KeyReviewTest {
         void ship(long id, Order order, String note, List<Order> others, long[] numbers, Map<String, String> zones, Object anything);
     }
 
-    /** As Kotlin compiles an internal property, which SpEL finds through Kotlin's reflection. */
+    /** As Kotlin compiles a property with another JVM name, which SpEL finds through Kotlin's reflection. */
     public static final class Compiled {
-        public String getTenant$app() {
+        public String code() {
             return "";
         }
     }
@@ -149,10 +149,10 @@ class KeyReviewTest {
     }
 
     @Test
-    void compoundKeyIsNoCollection() {
+    void listInTheKeyIsACollectionToo() {
         List<String> warnings = new ArrayList<>();
         assertEquals("/[7, 8]", new KeyTemplate("/#{{#id, #order.id}}", SHIP).evaluate(ARGUMENTS, (context, name) -> name, warnings::add));
-        assertEquals(List.of(), warnings);
+        assertEquals(1, warnings.size()); // it could be {#from, #to}
     }
 
     private static KeyReview review(String template, Method method) {
