@@ -88,6 +88,7 @@ class ShortageTest extends ServerTestBase {
             throw bug;
         });
         assertSame(bug, assertThrows(ClosedException.class, () -> client.acquire(key)).getCause());
+        await("the loss", () -> !grant.isHeld()); // the client refuses calls a moment before it gives up its locks
         assertSame(bug, assertThrows(LockLostException.class, grant::close).getCause());
     }
 
