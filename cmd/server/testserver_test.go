@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -24,11 +25,19 @@ type controlledServer struct {
 func startTestServer(t *testing.T, env ...string) *controlledServer {
 	cmd := exec.Command(harness.Holdfastd.Path(), "test-server")
 	cmd.Env = env
-	stdin, err := cmd.StdinPipe()
+	return controlTestServer(t, cmd)
+}
+
+// controlTestServer starts cmd, whose input stays open until the test closes it or ends.
+func controlTestServer(t *testing.T, cmd *exec.Cmd) *controlledServer {
+	requests, stdin, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer requests.Close()
+	cmd.Stdin = requests
 	s := &controlledServer{Process: harness.Start(t, cmd), t: t, stdin: stdin}
+	t.Cleanup(func() { stdin.Close() })
 	s.addr = strings.TrimPrefix(s.request("op=address"), "address=")
 	return s
 }

@@ -28,6 +28,30 @@ func has(s *Store, key string) bool {
 	return len(found) == 1
 }
 
+// Every report reads every pool.
+func TestReportsHaveEveryPool(t *testing.T) {
+	ends := slices.Clone(exampleEndings[:])
+	for _, reason := range []locks.Reason{locks.ByRelease, locks.ByExpiry, locks.ByForce} {
+		for _, held := range []time.Duration{0, mediumThreshold, longThreshold} {
+			ends = append(ends, locks.Ending{Token: 1, Reason: reason, Held: held, Waited: time.Millisecond})
+		}
+	}
+	pools := map[poolID]bool{}
+	for _, end := range ends {
+		s, batch := New(MinBytes, testWallClock, 0), batchOf("job", end)
+		s.Add(batch)
+		pools[packedRecord(batch).pool()] = true
+		hot := s.Hot(Query{Limit: 1}, nil)
+		if !has(s, "job") || (len(hot.Waited) == 1) != (end.Waited > 0) ||
+			(len(hot.Expiries) == 1) != (end.Reason == locks.ByExpiry) || (len(hot.Timeouts) == 1) != (end.Reason == locks.ByTimeout) {
+			t.Errorf("%+v: found: %v, with the hot keys %+v", end, has(s, "job"), hot)
+		}
+	}
+	if len(pools) != int(numPools) {
+		t.Errorf("the cases cover %d of %d pools", len(pools), numPools)
+	}
+}
+
 func TestCrashedJobSurvivesEveryOtherFlood(t *testing.T) {
 	almostLong := locks.Ending{Token: 1, Reason: locks.ByExpiry, Held: longThreshold - time.Millisecond}
 	for _, flood := range append(exampleEndings[:], almostLong) {

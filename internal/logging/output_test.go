@@ -227,6 +227,34 @@ func TestFailedWritesAreCounted(t *testing.T) {
 	}
 }
 
+// A line frees its room in the backlog however it leaves, so a later stall can queue as much as the first.
+func TestBacklogKeepsItsRoom(t *testing.T) {
+	for name, err := range map[string]error{"written": nil, "failed": syscall.ENOSPC} {
+		for _, size := range []int{1000, 3 * maxWriteBytes} {
+			t.Run(fmt.Sprint(name, "/", size), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					r, logs := newFakeReader(t)
+					long := strings.Repeat("x", size)
+					r.set(1<<30, err)
+					for range 2 * maxBacklogBytes / size {
+						logs.root.Info(long, "event", "role")
+					}
+					r.set(0, nil)
+					const queued = 10
+					for range queued {
+						logs.root.Info("stalled"+long, "event", "role")
+					}
+					r.set(1<<30, nil)
+					logs.Flush(t.Context())
+					if kept := strings.Count(r.String(), "msg=stalled"); kept != queued || logs.output.backlogBytes != 0 {
+						t.Errorf("%d of %d lines were kept, and the empty backlog counts %d bytes", kept, queued, logs.output.backlogBytes)
+					}
+				})
+			})
+		}
+	}
+}
+
 // An audit line does not wait, so it must not use up the wait that a briefly busy reader is given.
 func TestLineAfterAnAuditLineWaitsForABusyReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
