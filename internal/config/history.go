@@ -4,7 +4,7 @@ import (
 	"errors"
 	"strings"
 
-	"holdfast/internal/history"
+	"holdfast/internal/node/history"
 )
 
 // keyPrefix is the beginning of a key. A trailing * is optional, and * alone matches every key.

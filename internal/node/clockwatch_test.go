@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/internal/history"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
+	"holdfast/internal/node/history"
 	"holdfast/internal/replica"
 )
 

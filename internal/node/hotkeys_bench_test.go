@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/history"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
+	"holdfast/internal/node/history"
 )
 
 // BenchmarkHotKeys ranks 1,000 keys with 200 waiters each.

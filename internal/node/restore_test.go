@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/history"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
 	"holdfast/internal/node/codec"
+	"holdfast/internal/node/history"
 	"holdfast/internal/replica"
 )
 

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"holdfast/internal/auth"
-	"holdfast/internal/history"
 	"holdfast/internal/locks"
 	"holdfast/internal/node/feed"
-	"holdfast/internal/waitgraph"
+	"holdfast/internal/node/history"
+	"holdfast/internal/node/waitgraph"
 )
 
 // Owner describes what an owner holds and waits for, among the keys that caller may read.

@@ -15,7 +15,7 @@ import (
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
-	"holdfast/internal/waitgraph"
+	"holdfast/internal/node/waitgraph"
 	"holdfast/internal/web/ui"
 )
 

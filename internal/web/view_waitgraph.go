@@ -7,7 +7,7 @@ import (
 
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
-	"holdfast/internal/waitgraph"
+	"holdfast/internal/node/waitgraph"
 	"holdfast/internal/web/owners"
 	"holdfast/internal/web/params"
 	"holdfast/internal/web/reply"

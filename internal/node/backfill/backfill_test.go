@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/internal/history"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
+	"holdfast/internal/node/history"
 )
 
 func newTestService(t *testing.T, records locks.Token, secrets ...string) *Service {

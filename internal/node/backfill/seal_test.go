@@ -11,7 +11,7 @@ import (
 	"slices"
 	"testing"
 
-	"holdfast/internal/history"
+	"holdfast/internal/node/history"
 )
 
 // replayingPeer records its first exchange, and replays that response to every later request.

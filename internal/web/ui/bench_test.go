@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/history"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
-	"holdfast/internal/waitgraph"
+	"holdfast/internal/node/history"
+	"holdfast/internal/node/waitgraph"
 	"holdfast/internal/web"
 	"holdfast/internal/web/ui"
 )

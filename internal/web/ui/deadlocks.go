@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"slices"
 
-	"holdfast/internal/waitgraph"
+	"holdfast/internal/node/waitgraph"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/internal/history"
 	"holdfast/internal/locks"
+	"holdfast/internal/node/history"
 	"holdfast/internal/web/basepath"
 )
 

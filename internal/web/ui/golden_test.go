@@ -12,10 +12,10 @@ import (
 
 	"github.com/a-h/templ"
 
-	"holdfast/internal/history"
 	"holdfast/internal/locks"
 	"holdfast/internal/membership"
 	"holdfast/internal/node"
+	"holdfast/internal/node/history"
 )
 
 var rewriteGolden = flag.Bool("rewrite", false, "write the golden files anew")

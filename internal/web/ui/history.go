@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"holdfast/internal/history"
 	"holdfast/internal/locks"
+	"holdfast/internal/node/history"
 	"holdfast/internal/parse"
 )
 

@@ -3,7 +3,7 @@ package ui
 import (
 	"time"
 
-	"holdfast/internal/history"
+	"holdfast/internal/node/history"
 )
 
 // hotKeys holds the overview's rankings of keys by wait time, expiries and timeouts.

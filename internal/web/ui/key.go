@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"holdfast/internal/explain"
-	"holdfast/internal/history"
 	"holdfast/internal/locks"
 	"holdfast/internal/membership"
+	"holdfast/internal/node/history"
 )
 
 // keyPage is the view model of one key's details.

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"holdfast/internal/auth"
-	"holdfast/internal/history"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
 	"holdfast/internal/node/feed"
+	"holdfast/internal/node/history"
 	"holdfast/internal/web"
 )
 

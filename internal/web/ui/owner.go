@@ -5,9 +5,9 @@ import (
 	"net/url"
 
 	"holdfast/internal/explain"
-	"holdfast/internal/history"
 	"holdfast/internal/locks"
-	"holdfast/internal/waitgraph"
+	"holdfast/internal/node/history"
+	"holdfast/internal/node/waitgraph"
 	"holdfast/internal/web/owners"
 )
 

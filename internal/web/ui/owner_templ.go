@@ -11,7 +11,7 @@ import templruntime "github.com/a-h/templ/runtime"
 
 import (
 	"holdfast/internal/explain"
-	"holdfast/internal/waitgraph"
+	"holdfast/internal/node/waitgraph"
 )
 
 func ownerView(p ownerPage) templ.Component {

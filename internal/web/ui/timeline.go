@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"holdfast/internal/history"
 	"holdfast/internal/locks"
+	"holdfast/internal/node/history"
 )
 
 const (
