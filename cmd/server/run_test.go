@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/storage/tokenmark"
 	"holdfast/internal/test/harness"
 	"holdfast/internal/test/testenv"
-	"holdfast/internal/tokenmark"
 	"holdfast/wire"
 )
 

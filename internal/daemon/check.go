@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"holdfast/internal/config"
-	"holdfast/internal/journal"
 	"holdfast/internal/logging"
 	"holdfast/internal/quorum"
 	"holdfast/internal/quorum/store"
 	"holdfast/internal/replica"
-	"holdfast/internal/tokenmark"
+	"holdfast/internal/storage/journal"
+	"holdfast/internal/storage/tokenmark"
 )
 
 // CheckSettings logs the warnings that a start would log about certificates and listeners.

@@ -4,12 +4,12 @@ import (
 	"context"
 	"time"
 
-	"holdfast/internal/journal"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
 	"holdfast/internal/node/raftnode"
 	"holdfast/internal/quorum"
 	"holdfast/internal/replica"
+	"holdfast/internal/storage/journal"
 )
 
 // openStorage opens the Raft log or the journal, depending on the cluster mode, and adds it to cfg.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"holdfast/internal/journal"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
+	"holdfast/internal/storage/journal"
 )
 
 func newDesc(name, help string, labels ...string) *prometheus.Desc {

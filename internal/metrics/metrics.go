@@ -12,8 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"holdfast/internal/journal"
 	"holdfast/internal/node"
+	"holdfast/internal/storage/journal"
 )
 
 // Certificate is the state of a node's TLS certificate.

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"holdfast/internal/journal"
 	"holdfast/internal/quorum"
 	"holdfast/internal/replica"
+	"holdfast/internal/storage/journal"
 )
 
 // disk is the state of a node that survives a crash, guarded by world.mu. It holds only what has

@@ -9,7 +9,7 @@ import (
 	"holdfast/internal/replica"
 )
 
-// simJournal models internal/journal without files: appended entries become durable after a delay,
+// simJournal models internal/storage/journal without files: appended entries become durable after a delay,
 // and a crash loses the rest.
 type simJournal struct {
 	proc             *process
