@@ -57,7 +57,7 @@ release: ## archives, packages, image and chart in bin/release
 
 .PHONY: generate
 generate: templ commonjs manifests ## rewrite the generated code, manifests and docs
-	go test ./cmd/server ./internal/config -run '^Test(ConfigurationPage|Help|CheckConfig)$$' -rewrite
+	go test ./cmd/server ./internal/daemon/config -run '^Test(ConfigurationPage|Help|CheckConfig)$$' -rewrite
 
 .PHONY: templ commonjs manifests
 manifests:

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/internal/certs/certstest"
+	"holdfast/internal/daemon/certs/certstest"
 	"holdfast/internal/test/fakeserver"
 	"holdfast/wire"
 )

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/certs/certstest"
 	"holdfast/internal/connenv"
+	"holdfast/internal/daemon/certs/certstest"
 	"holdfast/internal/test/fakeserver"
 	"holdfast/wire"
 )

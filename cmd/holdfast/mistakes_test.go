@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"holdfast/cmd/holdfast/internal/cli"
-	"holdfast/internal/certs/certstest"
+	"holdfast/internal/daemon/certs/certstest"
 	"holdfast/internal/test/harness"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/internal/certs/certstest"
+	"holdfast/internal/daemon/certs/certstest"
 )
 
 // A refusal names what is missing or wrong, on every way to a node.

@@ -17,7 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/internal/certs/certstest"
+	"holdfast/internal/daemon/certs/certstest"
 )
 
 var setupNodes = []string{"n1=a.example", "n2=10.0.0.2", "n3=fd00::3"}

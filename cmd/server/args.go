@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"holdfast/internal/config"
+	"holdfast/internal/daemon/config"
 	"holdfast/internal/parse"
 )
 

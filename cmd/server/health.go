@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/internal/config"
+	"holdfast/internal/daemon/config"
 )
 
 const healthTimeout = 3 * time.Second

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"holdfast/internal/config"
+	"holdfast/internal/daemon/config"
 )
 
 const usageFormat = `holdfastd runs one Holdfast node.

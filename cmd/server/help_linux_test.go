@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"holdfast/internal/config"
+	"holdfast/internal/daemon/config"
 	"holdfast/internal/test/harness"
 )
 

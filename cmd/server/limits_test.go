@@ -16,7 +16,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"holdfast/internal/config"
+	"holdfast/internal/daemon/config"
 	"holdfast/internal/locks"
 	"holdfast/internal/test/harness"
 	"holdfast/internal/test/testenv"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"holdfast/internal/config"
+	"holdfast/internal/daemon/config"
 )
 
 // checkSandbox reports the paths of s that the unit's sandbox hides or makes read-only; see systemd.exec(5). It returns whether

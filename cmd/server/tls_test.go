@@ -18,7 +18,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"holdfast/internal/certs/certstest"
+	"holdfast/internal/daemon/certs/certstest"
 	"holdfast/internal/test/harness"
 	"holdfast/wire"
 )

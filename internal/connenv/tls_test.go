@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"holdfast/internal/certs/certstest"
+	"holdfast/internal/daemon/certs/certstest"
 )
 
 // pemPair is the text of a certificate chain and of its key.

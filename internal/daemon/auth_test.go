@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"holdfast/internal/auth"
-	"holdfast/internal/config"
-	"holdfast/internal/logging"
+	"holdfast/internal/daemon/config"
+	"holdfast/internal/daemon/logging"
 	"holdfast/internal/test/testenv"
 )
 

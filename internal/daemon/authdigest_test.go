@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"holdfast/internal/auth"
-	"holdfast/internal/certs/certstest"
-	"holdfast/internal/config"
-	"holdfast/internal/logging"
+	"holdfast/internal/daemon/certs/certstest"
+	"holdfast/internal/daemon/config"
+	"holdfast/internal/daemon/logging"
 	"holdfast/internal/node"
 	"holdfast/internal/test/testenv"
 )

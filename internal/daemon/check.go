@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"holdfast/internal/config"
-	"holdfast/internal/logging"
+	"holdfast/internal/daemon/config"
+	"holdfast/internal/daemon/logging"
 	"holdfast/internal/quorum"
 	"holdfast/internal/quorum/store"
 	"holdfast/internal/replica"

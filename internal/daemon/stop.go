@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"holdfast/internal/config"
+	"holdfast/internal/daemon/config"
 	"holdfast/internal/quorum"
 )
 

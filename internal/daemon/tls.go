@@ -3,9 +3,9 @@ package daemon
 import (
 	"fmt"
 
-	"holdfast/internal/certs"
-	"holdfast/internal/config"
-	"holdfast/internal/metrics"
+	"holdfast/internal/daemon/certs"
+	"holdfast/internal/daemon/config"
+	"holdfast/internal/daemon/metrics"
 	"holdfast/internal/web/ui"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/certs/certstest"
+	"holdfast/internal/daemon/certs/certstest"
 	"holdfast/internal/socket"
 )
 

@@ -1,4 +1,4 @@
-// "holdfast/testing", which testing.d.ts documents. internal/testserver describes the protocol.
+// "holdfast/testing", which testing.d.ts documents. internal/daemon/testserver describes the protocol.
 
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";

@@ -127,7 +127,7 @@ class Server:
         self.close()
 
     def _request(self, **fields: str) -> dict[str, list[str]]:
-        """internal/testserver describes the protocol."""
+        """internal/daemon/testserver describes the protocol."""
         requests, responses = self._process.stdin, self._process.stdout
         assert requests is not None and responses is not None
         request = f"{urlencode(fields)}\n".encode()

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"holdfast/internal/daemon"
-	"holdfast/internal/logging"
+	"holdfast/internal/daemon/logging"
 	"holdfast/internal/node"
 )
 

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"testing"
 
-	"holdfast/internal/certs/certstest"
+	"holdfast/internal/daemon/certs/certstest"
 	"holdfast/internal/test/harness"
 )
 

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"holdfast/internal/certs/certstest"
+	"holdfast/internal/daemon/certs/certstest"
 	"holdfast/internal/test/harness"
 	"holdfast/internal/test/pgtest"
 )

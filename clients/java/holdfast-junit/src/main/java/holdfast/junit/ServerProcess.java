@@ -11,7 +11,7 @@ import java.util.List;
 import java.util.concurrent.locks.LockSupport;
 import java.util.regex.Pattern;
 
-/** A running {@code holdfastd test-server}. internal/testserver describes the protocol. */
+/** A running {@code holdfastd test-server}. internal/daemon/testserver describes the protocol. */
 final class ServerProcess {
     private static final String STOPPED = "the test server has stopped";
     private static final Pattern TEXT_FILE_BUSY = Pattern.compile("error(=|: )26\\b");

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/internal/certs"
-	"holdfast/internal/certs/certstest"
+	"holdfast/internal/daemon/certs"
+	"holdfast/internal/daemon/certs/certstest"
 )
 
 const day = 24 * time.Hour

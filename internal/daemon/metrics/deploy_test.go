@@ -14,15 +14,15 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/daemon/metrics"
 	"holdfast/internal/locks"
-	"holdfast/internal/metrics"
 	"holdfast/internal/test/harness"
 )
 
 // deployDir holds the Prometheus and Grafana files, which these tests compare with the metrics that
 // nodes export.
 
-const deployDir = "../../deploy/"
+const deployDir = "../../../deploy/"
 
 // labelValues maps the label names of one metric to the values that were seen.
 type labelValues map[string][]string
@@ -157,7 +157,7 @@ func readAlertFiles(t *testing.T) (rules, page []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err = os.ReadFile("../../docs/running/monitoring.md")
+	page, err = os.ReadFile("../../../docs/running/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	pageFile    = "../../docs/reference/configuration.md"
-	beginMarker = `<!-- "make generate" writes these tables from internal/config. -->`
+	pageFile    = "../../../docs/reference/configuration.md"
+	beginMarker = `<!-- "make generate" writes these tables from internal/daemon/config. -->`
 	endMarker   = `<!-- End of generated tables. -->`
 )
 

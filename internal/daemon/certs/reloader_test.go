@@ -24,8 +24,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"holdfast/internal/certs"
-	"holdfast/internal/certs/certstest"
+	"holdfast/internal/daemon/certs"
+	"holdfast/internal/daemon/certs/certstest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

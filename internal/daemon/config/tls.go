@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"strings"
 
-	"holdfast/internal/certs"
+	"holdfast/internal/daemon/certs"
 )
 
 // TLSEnabled reports whether both ports serve TLS.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"holdfast/internal/auth"
-	"holdfast/internal/certs/certstest"
+	"holdfast/internal/daemon/certs/certstest"
 )
 
 // report returns all that --check-config prints about s.

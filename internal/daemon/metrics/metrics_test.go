@@ -14,8 +14,8 @@ import (
 
 	"go.uber.org/goleak"
 
+	"holdfast/internal/daemon/metrics"
 	"holdfast/internal/locks"
-	"holdfast/internal/metrics"
 	"holdfast/internal/node"
 	"holdfast/internal/node/feed"
 	"holdfast/internal/replica"
@@ -262,7 +262,7 @@ var histogramSuffix = regexp.MustCompile("_seconds_(bucket|sum|count)$")
 
 // docs/running/monitoring.md lists exactly the metrics that a node exports.
 func TestDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/running/monitoring.md")
+	page, err := os.ReadFile("../../../docs/running/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,10 +28,10 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/internal/config"
 	"holdfast/internal/daemon"
+	"holdfast/internal/daemon/config"
+	"holdfast/internal/daemon/logging"
 	"holdfast/internal/locks"
-	"holdfast/internal/logging"
 	"holdfast/internal/node"
 	"holdfast/wire"
 )

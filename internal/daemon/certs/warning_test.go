@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/internal/certs"
-	"holdfast/internal/certs/certstest"
+	"holdfast/internal/daemon/certs"
+	"holdfast/internal/daemon/certs/certstest"
 )
 
 const refusalLine = `level=WARN msg="peers may refuse`

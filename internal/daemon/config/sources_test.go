@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"holdfast/internal/auth"
-	"holdfast/internal/certs/certstest"
+	"holdfast/internal/daemon/certs/certstest"
 	"holdfast/internal/test/testenv"
 )
 
