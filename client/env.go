@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"os"
 
-	"holdfast/internal/connenv"
+	"holdfast/internal/clientside/connenv"
 	"holdfast/internal/parse"
 )
 

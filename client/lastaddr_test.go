@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/internal/resolve"
+	"holdfast/internal/clientside/resolve"
 	"holdfast/internal/test/fakeserver"
 )
 

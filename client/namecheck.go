@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"holdfast/internal/resolve"
+	"holdfast/internal/clientside/resolve"
 	"holdfast/wire"
 )
 

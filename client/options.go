@@ -16,8 +16,8 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/internal/clientside/resolve"
 	"holdfast/internal/parse"
-	"holdfast/internal/resolve"
 	"holdfast/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"holdfast/internal/connenv"
+	"holdfast/internal/clientside/connenv"
 )
 
 // This file follows redirects to the active node.

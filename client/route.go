@@ -3,7 +3,7 @@ package client
 import (
 	"time"
 
-	"holdfast/internal/outage"
+	"holdfast/internal/clientside/outage"
 )
 
 // noActiveError lists the nodes that were tried. It matches ErrNoActive, and also ErrUnauthorized

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/connenv"
+	"holdfast/internal/clientside/connenv"
 	"holdfast/internal/daemon/certs/certstest"
 	"holdfast/internal/test/fakeserver"
 	"holdfast/wire"

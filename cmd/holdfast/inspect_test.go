@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/internal/httpapi"
+	"holdfast/internal/clientside/httpapi"
 )
 
 // acquireKeys acquires each key with the owner "owner-of-KEY", and returns the fencing tokens.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"holdfast/internal/httpapi"
+	"holdfast/internal/clientside/httpapi"
 	"holdfast/internal/test/harness"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"holdfast/internal/httpapi"
+	"holdfast/internal/clientside/httpapi"
 	"holdfast/internal/test/harness"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"holdfast/internal/httpapi"
+	"holdfast/internal/clientside/httpapi"
 	"holdfast/internal/test/harness"
 	"holdfast/wire"
 )

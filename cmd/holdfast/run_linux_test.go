@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"holdfast/cmd/holdfast/internal/child"
-	"holdfast/internal/httpapi"
+	"holdfast/internal/clientside/httpapi"
 )
 
 func TestClosedPipes(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"holdfast/cmd/holdfast/internal/cli"
-	"holdfast/internal/httpapi"
+	"holdfast/internal/clientside/httpapi"
 )
 
 func TestNodeRefusesAnUnknownFieldInTheKnownWords(t *testing.T) {

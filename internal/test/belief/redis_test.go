@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"holdfast/internal/redisproxy"
+	"holdfast/internal/clientside/redisproxy"
 )
 
 const (

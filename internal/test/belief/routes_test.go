@@ -9,7 +9,7 @@ import (
 	"net/url"
 
 	"holdfast/client"
-	"holdfast/internal/httpapi"
+	"holdfast/internal/clientside/httpapi"
 )
 
 // movingRank is the only node that moves, and forwardingRank the one that forwards for clients that

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"holdfast/cmd/holdfast/internal/session"
-	"holdfast/internal/httpapi"
+	"holdfast/internal/clientside/httpapi"
 )
 
 // Workload is the request pattern of a run.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"holdfast/cmd/holdfast/internal/session"
-	"holdfast/internal/httpapi"
+	"holdfast/internal/clientside/httpapi"
 	"holdfast/wire"
 )
 

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"net/http"
 
-	"holdfast/internal/connenv"
-	"holdfast/internal/httpapi"
+	"holdfast/internal/clientside/connenv"
+	"holdfast/internal/clientside/httpapi"
 	"holdfast/internal/parse"
 )
 

@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"testing"
 
-	"holdfast/internal/httpapi"
+	"holdfast/internal/clientside/httpapi"
 )
 
 // A proxy such as nginx may still route to the old node after a switchover, so a standby's view

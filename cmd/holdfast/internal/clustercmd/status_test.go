@@ -9,7 +9,7 @@ import (
 
 	"holdfast/cmd/holdfast/internal/cli"
 	"holdfast/cmd/holdfast/internal/goldentest"
-	"holdfast/internal/httpapi"
+	"holdfast/internal/clientside/httpapi"
 )
 
 func TestStatusOutput(t *testing.T) {

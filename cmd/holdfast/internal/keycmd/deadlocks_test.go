@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"holdfast/cmd/holdfast/internal/cli"
-	"holdfast/internal/httpapi"
+	"holdfast/internal/clientside/httpapi"
 )
 
 func TestTruncatedDeadlockOutput(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/internal/fanout"
+	"holdfast/internal/clientside/fanout"
 	"holdfast/wire"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"holdfast/client"
-	"holdfast/internal/redisproxy"
+	"holdfast/internal/clientside/redisproxy"
 	"holdfast/internal/test/harness"
 )
 

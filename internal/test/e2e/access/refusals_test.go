@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"holdfast/internal/auth"
+	"holdfast/internal/clientside/redisproxy"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
-	"holdfast/internal/redisproxy"
 	"holdfast/internal/web"
 	"holdfast/internal/web/ui"
 	"holdfast/internal/web/ws"
