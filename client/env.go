@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"os"
 
+	"holdfast/internal/base/parse"
 	"holdfast/internal/clientside/connenv"
-	"holdfast/internal/parse"
 )
 
 // NewFromEnv is New with the environment variables of the holdfast command:

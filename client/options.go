@@ -16,8 +16,8 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/internal/base/parse"
 	"holdfast/internal/clientside/resolve"
-	"holdfast/internal/parse"
 	"holdfast/wire"
 )
 

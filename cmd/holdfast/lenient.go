@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"holdfast/internal/parse"
+	"holdfast/internal/base/parse"
 )
 
 // lenientValue wraps a pflag value so that it accepts the spellings of package parse, such as 5min

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"holdfast/internal/base/parse"
 	"holdfast/internal/daemon/config"
-	"holdfast/internal/parse"
 )
 
 func versionLine() string {

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"holdfast/internal/parse"
+	"holdfast/internal/base/parse"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/parse"
+	"holdfast/internal/base/parse"
 )
 
 func TestRights(t *testing.T) {

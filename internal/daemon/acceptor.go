@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"holdfast/internal/errno"
+	"holdfast/internal/base/errno"
 	"holdfast/internal/node"
 )
 

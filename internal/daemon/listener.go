@@ -7,7 +7,7 @@ import (
 	"net"
 	"syscall"
 
-	"holdfast/internal/errno"
+	"holdfast/internal/base/errno"
 )
 
 // listen opens both ports.

@@ -5,7 +5,7 @@ import (
 	"net"
 	"time"
 
-	"holdfast/internal/socket"
+	"holdfast/internal/base/socket"
 )
 
 // keepaliveProbes is how many TCP keepalive probes may go unanswered.

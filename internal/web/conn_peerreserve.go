@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
+	"holdfast/internal/base/socket"
 	"holdfast/internal/node"
-	"holdfast/internal/socket"
 )
 
 // peerReserveSize is how many connections are accepted beyond the limit in case they are peers: two

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"syscall"
 
-	"holdfast/internal/errno"
+	"holdfast/internal/base/errno"
 	"holdfast/internal/node"
 	"holdfast/internal/web/reply"
 )

@@ -4,7 +4,7 @@ import (
 	"net"
 	"slices"
 
-	"holdfast/internal/parse"
+	"holdfast/internal/base/parse"
 )
 
 // guessedVars are variables that users may set to select a server, but that no client reads. The

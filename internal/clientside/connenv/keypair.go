@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"holdfast/internal/parse"
+	"holdfast/internal/base/parse"
 )
 
 // keyPair is a client certificate whose files may be renewed. It is safe for concurrent use.

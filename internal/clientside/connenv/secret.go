@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"holdfast/internal/parse"
+	"holdfast/internal/base/parse"
 )
 
 // maxSecretFileBytes limits a file that is read again.

@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"holdfast/internal/parse"
+	"holdfast/internal/base/parse"
 )
 
 // TLSFlags are the CLI's TLS flags. An unset flag falls back to its environment variable.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"syscall"
 
-	"holdfast/internal/errno"
+	"holdfast/internal/base/errno"
 )
 
 // Problem is a node's error response, in the format of RFC 9457.

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/internal/base/socket"
 	"holdfast/internal/clientside/redisproxy/resp"
-	"holdfast/internal/socket"
 )
 
 const (

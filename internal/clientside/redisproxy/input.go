@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"holdfast/internal/socket"
+	"holdfast/internal/base/socket"
 )
 
 // moment is the time of a read, and its number among the reads of all connections.

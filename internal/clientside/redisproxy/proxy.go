@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"holdfast/client"
+	"holdfast/internal/base/throttle"
 	"holdfast/internal/clientside/redisproxy/resp"
-	"holdfast/internal/throttle"
 )
 
 // acceptRetryDelay is the pause after a failed accept, which usually lacked a file descriptor.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/internal/parse"
+	"holdfast/internal/base/parse"
 )
 
 // parsedFiles holds the certificates and CA pools parsed from the files.

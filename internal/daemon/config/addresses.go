@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"holdfast/internal/parse"
+	"holdfast/internal/base/parse"
 )
 
 // nativeAddr and httpAddr are listen addresses. They differ in the default port.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"holdfast/internal/parse"
+	"holdfast/internal/base/parse"
 )
 
 const maxFileBytes = 1 << 20

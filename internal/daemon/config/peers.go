@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"holdfast/internal/parse"
+	"holdfast/internal/base/parse"
 	"holdfast/internal/replica"
 )
 

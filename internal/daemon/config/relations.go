@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"holdfast/internal/auth"
-	"holdfast/internal/parse"
+	"holdfast/internal/base/parse"
 )
 
 // checkRelations reports settings that conflict with each other. It skips those that are invalid by

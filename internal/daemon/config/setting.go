@@ -10,7 +10,7 @@ import (
 
 	"github.com/kelseyhightower/envconfig"
 
-	"holdfast/internal/parse"
+	"holdfast/internal/base/parse"
 )
 
 // maxValueBytes limits the size of a file named by a NAME_FILE variable. The longest value is two

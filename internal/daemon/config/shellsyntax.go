@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"holdfast/internal/parse"
+	"holdfast/internal/base/parse"
 )
 
 // A random secret can contain any character, so these patterns are narrower than parse.ShellSyntaxHint. After a bare $, they

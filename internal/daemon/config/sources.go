@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"holdfast/internal/parse"
+	"holdfast/internal/base/parse"
 )
 
 // Sources holds the inputs of Load other than the environment: flags, the --config file and

@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"holdfast/internal/parse"
+	"holdfast/internal/base/parse"
 )
 
 // The syntax of EnvironmentFile=, from systemd.exec(5). A quote that is not closed extends to the end of the file.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/internal/parse"
+	"holdfast/internal/base/parse"
 )
 
 // The value types of Config. Each is an envconfig.Decoder whose error continues a sentence that starts with the value.

@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/internal/base/throttle"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
-	"holdfast/internal/throttle"
 )
 
 const (

@@ -1,6 +1,6 @@
 package metrics
 
-import "holdfast/internal/membership"
+import "holdfast/internal/base/membership"
 
 var (
 	servingDesc        = newDesc("serving", "1 while the node grants locks, as /active says, else 0.")

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"holdfast/internal/errno"
+	"holdfast/internal/base/errno"
 )
 
 // resolver dials peers by host name. It resolves the name for every dial, and falls back to the

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/internal/parse"
+	"holdfast/internal/base/parse"
 	"holdfast/internal/web/reply"
 )
 

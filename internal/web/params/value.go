@@ -8,8 +8,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"holdfast/internal/base/parse"
 	"holdfast/internal/locks"
-	"holdfast/internal/parse"
 	"holdfast/wire"
 )
 

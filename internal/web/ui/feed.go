@@ -1,7 +1,7 @@
 package ui
 
 import (
-	"holdfast/internal/explain"
+	"holdfast/internal/base/explain"
 	"holdfast/internal/node/feed"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"holdfast/internal/membership"
+	"holdfast/internal/base/membership"
 	"holdfast/internal/node"
 	"holdfast/internal/web/basepath"
 )

@@ -12,8 +12,8 @@ import (
 
 	"github.com/a-h/templ"
 
+	"holdfast/internal/base/membership"
 	"holdfast/internal/locks"
-	"holdfast/internal/membership"
 	"holdfast/internal/node"
 	"holdfast/internal/node/history"
 )

@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
+	"holdfast/internal/base/parse"
 	"holdfast/internal/locks"
 	"holdfast/internal/node/history"
-	"holdfast/internal/parse"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"holdfast/internal/explain"
+	"holdfast/internal/base/explain"
+	"holdfast/internal/base/membership"
 	"holdfast/internal/locks"
-	"holdfast/internal/membership"
 	"holdfast/internal/node/history"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/internal/explain"
+	"holdfast/internal/base/explain"
 	"holdfast/internal/locks"
 	"holdfast/internal/web/order"
 )

@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"time"
 
-	"holdfast/internal/explain"
+	"holdfast/internal/base/explain"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
 )

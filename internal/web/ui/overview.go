@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/internal/explain"
+	"holdfast/internal/base/explain"
+	"holdfast/internal/base/membership"
 	"holdfast/internal/locks"
-	"holdfast/internal/membership"
 	"holdfast/internal/node"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"holdfast/internal/explain"
+	"holdfast/internal/base/explain"
 	"holdfast/internal/locks"
 	"holdfast/internal/node/history"
 	"holdfast/internal/node/waitgraph"

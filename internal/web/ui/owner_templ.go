@@ -10,7 +10,7 @@ import "github.com/a-h/templ"
 import templruntime "github.com/a-h/templ/runtime"
 
 import (
-	"holdfast/internal/explain"
+	"holdfast/internal/base/explain"
 	"holdfast/internal/node/waitgraph"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"holdfast/internal/explain"
+	"holdfast/internal/base/explain"
 	"holdfast/internal/locks"
 )
 

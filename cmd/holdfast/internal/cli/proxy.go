@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"net/http"
 
+	"holdfast/internal/base/parse"
 	"holdfast/internal/clientside/connenv"
 	"holdfast/internal/clientside/httpapi"
-	"holdfast/internal/parse"
 )
 
 // Route returns the outbound proxy and the extra headers, if the user has given HTTP addresses. The

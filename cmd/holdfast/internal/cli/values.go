@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"holdfast/internal/explain"
-	"holdfast/internal/parse"
+	"holdfast/internal/base/explain"
+	"holdfast/internal/base/parse"
 	"holdfast/wire"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"holdfast/internal/auth"
-	"holdfast/internal/explain"
-	"holdfast/internal/parse"
+	"holdfast/internal/base/explain"
+	"holdfast/internal/base/parse"
 )
 
 // The files that are named in more than one place.

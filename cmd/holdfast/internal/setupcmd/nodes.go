@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"holdfast/internal/parse"
+	"holdfast/internal/base/parse"
 )
 
 // The sizes of a Raft cluster that the server accepts.

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"holdfast/cmd/holdfast/internal/cli"
-	"holdfast/internal/explain"
+	"holdfast/internal/base/explain"
 )
 
 // defaultLease is the server's default lease, which the maximum must allow.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"holdfast/internal/explain"
+	"holdfast/internal/base/explain"
 )
 
 // unkillableTimeout limits the wait, after the lock is lost, for processes that survive SIGKILL

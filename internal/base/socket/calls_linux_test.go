@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/socket"
+	"holdfast/internal/base/socket"
 )
 
 // A program that was idle until some input came, such as a grant, and then only computes, still runs

@@ -46,7 +46,7 @@ var expectedVerdicts = map[*Condition]verdicts{
 }
 
 func readFile(t *testing.T, name string) string {
-	text, err := os.ReadFile("../../" + name)
+	text, err := os.ReadFile("../../../" + name)
 	if err != nil {
 		t.Fatal(err)
 	}

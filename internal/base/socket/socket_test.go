@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/socket"
+	"holdfast/internal/base/socket"
 )
 
 // connPair returns the two ends of a TCP connection. The first is wrapped by Wrap.
