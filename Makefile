@@ -150,16 +150,16 @@ compare: setup build ## measure the server and the clients beside Redis
 .PHONY: bench-raft
 bench-raft: setup build ## measure Raft mode beside etcd
 	go -C bench/etcd build -o ../../bin/bench-etcd .
-	go -C bench run ./raft $(RAFTFLAGS)
+	go -C bench run ./scenarios $(RAFTFLAGS)
 
 .PHONY: bench-redis-proxy
 bench-redis-proxy: setup build ## measure holdfast redis-proxy beside Redis
-	go -C bench run ./raft -parts=redis-proxy $(RAFTFLAGS)
+	go -C bench run ./scenarios -parts=redis-proxy $(RAFTFLAGS)
 
 .PHONY: bench-crowds
 bench-crowds: setup build ## measure 1,000 and 10,000 connections at once
 	go -C bench/etcd build -o ../../bin/bench-etcd .
-	go -C bench run ./raft -parts=crowds -rounds=3 $(RAFTFLAGS)
+	go -C bench run ./scenarios -parts=crowds -rounds=3 $(RAFTFLAGS)
 
 .PHONY: bench-java
 bench-java: setup build ## measure the Java client beside Redisson and Curator
@@ -171,7 +171,7 @@ bench-cost: ## instructions per lock, beside a release; needs valgrind
 
 .PHONY: figures
 figures: compare bench-cost bench-raft bench-redis-proxy bench-crowds bench-java ## all published benchmarks; needs an idle machine
-	go -C bench run ./raft -parts=memory,endurance
+	go -C bench run ./scenarios -parts=memory,endurance
 	TEST_ALONE=1 go test ./internal/test/e2e -run '^TestAttacks$$' -count=1 -v
 	tools/replication.sh
 	WORKLOAD=handoff tools/replication.sh

@@ -1,9 +1,8 @@
 //go:build linux
 
-// Command raft measures a three-node cluster in Raft mode beside three members of etcd, and prints
-// Markdown tables. docs/internals/performance.md describes the method. Run it with `make bench-raft`.
-// `make bench-redis-proxy` runs the part that measures holdfast redis-proxy beside Redis, and
-// `make bench-crowds` the one that measures many connections at once.
+// Command scenarios measures Raft mode beside etcd, holdfast redis-proxy beside Redis, crowds of
+// connections and a node's memory, and prints Markdown tables. The flag -parts chooses among them.
+// docs/internals/performance.md describes the methods, and the make targets that run them.
 package main
 
 import (
