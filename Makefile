@@ -10,6 +10,7 @@ VERSION ?= $(shell git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null || 
 TOOL := go tool -modfile=tools/go.mod
 TESTRUN := echo 'start testrun' && go build -o bin/testrun ./internal/test/testrun && exec bin/testrun
 FUZZTIME ?= 5
+CACHE := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/holdfast
 MODE ?= priority
 PREFIX ?= /usr/local
 
@@ -18,48 +19,40 @@ TEST_SEED ?= 1
 export TEST_SEED
 export RAPID_SEED = $(TEST_SEED)
 
-.PHONY: help
-help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
-	@echo
-	@echo 'Details: testing.md, performance.md and releasing.md in docs/internals.'
+.PHONY: help help-all build install run cluster image demo release generate templ commonjs manifests screenshots pictures
+.PHONY: test test-gate test-all test-release test-kubernetes test-machines soak stress fuzz setup tools clean
 
-.PHONY: build
+help help-all: # help-all also lists the targets whose description follows three number signs
+	@awk -F ':.*## ' '/^[a-z-]+:.*$(if $(filter help,$@), )## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@printf '\n%s\n%s\n' 'make help-all adds releases, demos, longer tests and benchmarks.' 'Details: testing.md, performance.md and releasing.md in docs/internals.'
+
 build: ## build bin/holdfastd and bin/holdfast
 	@mkdir -p bin
 	CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags '-s -w -X main.version=$(VERSION)' -o bin/holdfastd ./cmd/server
 	CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags '-s -w -X main.version=$(VERSION)' -o bin/holdfast ./cmd/holdfast
 
-.PHONY: install
 install: build ## install both programs in PREFIX/bin (/usr/local/bin)
 	umask 022 && mkdir -p "$(DESTDIR)$(PREFIX)/bin"
 	install -m 755 bin/holdfastd bin/holdfast "$(DESTDIR)$(PREFIX)/bin/"
 
-.PHONY: run
 run: build ## start a node on 127.0.0.1:7620 (TCP) and :7621 (HTTP)
 	@exec bin/holdfastd
 
-.PHONY: cluster
 cluster: build ## start three local nodes; MODE=raft for Raft mode
 	@MODE='$(MODE)' exec tools/cluster.sh
 
-.PHONY: image
-image: ## build the container image holdfast
+image: ### build the container image holdfast
 	@VERSION='$(VERSION)' tools/image.sh
 
-.PHONY: demo
-demo: ## kill and partition nodes in containers; also MODE=raft
+demo: ### kill and partition nodes in containers; also MODE=raft
 	@VERSION='$(VERSION)' MODE='$(MODE)' tools/demo.sh
 
-.PHONY: release
-release: ## archives, packages, image and chart in bin/release
+release: ### archives, packages, image and chart in bin/release
 	@VERSION='$(VERSION)' tools/release.sh
 
-.PHONY: generate
 generate: templ commonjs manifests ## rewrite the generated code, manifests and docs
 	go test ./cmd/server ./internal/daemon/config -run '^Test(ConfigurationPage|Help|CheckConfig)$$' -rewrite
 
-.PHONY: templ commonjs manifests
 manifests:
 	tools/manifests.sh
 
@@ -79,147 +72,58 @@ commonjs:
 		--define:import.meta.url=__filename --banner:js='$(NOTICE)' --log-level=warning | sed 's,"./index.js","./index.cjs",' >clients/js/testing.cjs
 	{ echo '$(NOTICE)'; sed 's,"./index.js","./index.cjs",' clients/js/testing.d.ts; } >clients/js/testing.d.cts
 
-.PHONY: screenshots
 screenshots: setup ## pictures of the dashboard in bin/screenshots
 	@mkdir -p bin/screenshots
 	go test ./internal/web/ui -run '^TestPages$$' -count=1 -screenshots=$(CURDIR)/bin/screenshots
 	go test ./internal/test/e2e/cluster -run '^TestOnCallQuestions$$/raft' -count=1 -screenshots=$(CURDIR)/bin/screenshots
 
-.PHONY: pictures
-pictures: ## retake the pictures in docs/images; needs Chromium
+pictures: ### retake the pictures in docs/images; needs Chromium
 	@mkdir -p bin/pictures
 	go build -buildvcs=false -ldflags "-X main.version=v$$(cat VERSION)" -o bin/pictures/holdfastd ./cmd/server
 	TEST_BIN_DIR=$(CURDIR)/bin/pictures go test ./internal/test/e2e/cluster -run '^TestBusyClusterIsHealthy$$' -count=1 -screenshots=$(CURDIR)/bin/pictures
 	cp bin/pictures/TestBusyClusterIsHealthy-overview-light.png docs/images/overview.png
 	cp bin/pictures/TestBusyClusterIsHealthy-key-dark.png docs/images/key.png
 
-.PHONY: check
-check: format vet cross lint workflows generated tidy todo vulnerabilities ## formatting, vet, linters, generated files, go.mod
-
-# internal/test/testrun lists the stages of the three tiers. STAGES chooses among them.
-.PHONY: test
+# internal/test/testrun has the tiers and their stages. STAGES chooses among the stages.
 test: ## the tests to run before a commit; needs only Go
 	@$(TESTRUN) test
 
-.PHONY: test-gate
 test-gate: ## what CI runs after make test; STAGES chooses stages
 	@$(TESTRUN) gate $(STAGES)
 
-.PHONY: test-all
-test-all: ## every test; needs root. STAGES chooses stages
-	@$(TESTRUN) all $(STAGES)
+test-all: ## every test, or those of an AREA or STAGES; needs root
+	@$(TESTRUN) -area '$(AREA)' all $(STAGES)
 
-.PHONY: test-release
-test-release test-all soak: export TEST_REGISTRIES_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/holdfast/registries
-test-release: ## publish a release on loopback, install it; needs root
-	@tools/setup.sh
-	go -C deploy/check test -tags release -run '^TestRelease$$' -count=1 -v -timeout 1h
+test-release: ### publish a release on loopback, install it; needs root
+	@$(TESTRUN) all release
 
-.PHONY: test-kubernetes
-test-kubernetes: export TEST_KUBERNETES_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/holdfast/kubernetes-1.34
-test-kubernetes: ## the chart and the manifests on a real cluster
-	@tools/setup.sh
-	go -C deploy/check test -tags kubernetes -run '^TestKubernetes$$/$(SCENARIOS)' -parallel 6 -count=1 -v -timeout 1h
+test-kubernetes: ### the chart and the manifests on a real cluster
+	@$(TESTRUN) soak kubernetes
 
-.PHONY: test-machines
-test-machines: export TEST_KERNEL_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/holdfast/kernel
-test-machines: ## power cuts, arm64, and the short tests as on a Mac
-	@tools/setup.sh
-	go test -tags machines ./internal/test/e2e/machines -count=1 -v -timeout 2h $(MACHINEFLAGS)
+test-machines: ### power cuts, arm64, and the short tests as on a Mac
+	@$(TESTRUN) soak machines
+
+soak: TEST_SEED := $(shell echo $$((RANDOM << 15 | RANDOM | 1 << 30)))
+soak: ### every test and the long runs, with a fresh seed; hours
+	@echo 'to run with the same seed: make soak TEST_SEED=$(TEST_SEED)'
+	@$(TESTRUN) soak $(STAGES)
+
+# tools/setup.sh installs these only where they are set.
+soak test-all test-release: export TEST_REGISTRIES_DIR ?= $(CACHE)/registries
+soak test-kubernetes: export TEST_KUBERNETES_DIR ?= $(CACHE)/kubernetes-1.34
+soak test-machines: export TEST_KERNEL_DIR ?= $(CACHE)/kernel
+soak: export TEST_RUNTIMES := all
 
 # make must not expand the dollar signs in CMD.
 unexport CMD
-.PHONY: stress
 stress: export STRESS_COMMAND := $(value CMD)
 stress: ## repeat CMD beside a busy loop, with stalls
 	@go build -buildvcs=false -o bin/stress ./internal/test/stress
 	@exec bin/stress $(TIMES:%=-times %) $(STALL:%=-stall %) "$$STRESS_COMMAND"
 
-.PHONY: fuzz
 fuzz: ## fuzz each target for FUZZTIME seconds (5)
 	FUZZTIME=$(FUZZTIME) tools/fuzz.sh
 
-.PHONY: bench
-bench: ## run the Go benchmarks
-	go test -run '^$$' -bench . -benchmem ./...
-
-.PHONY: compare
-compare: setup build ## measure the server and the clients beside Redis
-	go -C bench run ./compare -holdfastd ../bin/holdfastd -svg ../docs/images/throughput.svg $(COMPAREFLAGS)
-
-.PHONY: bench-raft
-bench-raft: setup build ## measure Raft mode beside etcd
-	go -C bench/etcd build -o ../../bin/bench-etcd .
-	go -C bench run ./scenarios $(RAFTFLAGS)
-
-.PHONY: bench-redis-proxy
-bench-redis-proxy: setup build ## measure holdfast redis-proxy beside Redis
-	go -C bench run ./scenarios -parts=redis-proxy $(RAFTFLAGS)
-
-.PHONY: bench-crowds
-bench-crowds: setup build ## measure 1,000 and 10,000 connections at once
-	go -C bench/etcd build -o ../../bin/bench-etcd .
-	go -C bench run ./scenarios -parts=crowds -rounds=3 $(RAFTFLAGS)
-
-.PHONY: bench-java
-bench-java: setup build ## measure the Java client beside Redisson and Curator
-	bench/java/run.sh
-
-.PHONY: bench-cost
-bench-cost: ## instructions per lock, beside a release; needs valgrind
-	bench/instructions.sh $(COSTFLAGS)
-
-.PHONY: figures
-figures: compare bench-cost bench-raft bench-redis-proxy bench-crowds bench-java ## all published benchmarks; needs an idle machine
-	go -C bench run ./scenarios -parts=memory,endurance
-	TEST_ALONE=1 go test ./internal/test/e2e -run '^TestAttacks$$' -count=1 -v
-	tools/replication.sh
-	WORKLOAD=handoff tools/replication.sh
-	tools/sync.sh
-	go test ./internal/native -run '^$$' -bench HistoryCost -benchtime 500x -count 5
-	go test ./internal/web/ui -run '^$$' -bench Pages -benchtime 4x
-	tools/client.sh
-
-.PHONY: soak
-soak: TEST_SEED := $(shell echo $$((RANDOM << 15 | RANDOM | 1 << 30)))
-soak: export TEST_RUNTIMES := all
-soak: setup ## every test and the long runs, with a fresh seed; hours
-	@echo 'to run with the same seed: make soak TEST_SEED=$(TEST_SEED)'
-	$(TESTRUN) test
-	MODEL_STEPS=10000000 go test ./internal/locks -run '^TestModel$$' -count=1 -v -timeout 2h
-	go test ./internal/locks -tags faults -run 'TestFaults|TestHarmless' -count=1 -v -timeout 2h
-	go test ./cmd/holdfast/internal/supervise -tags faults -run '^TestFaults$$' -count=1 -v -timeout 1h
-	go test ./internal/test/sim -tags faults -run '^Test(Raft|Holder)?Faults$$' -count=1 -v -timeout 1h
-	go test ./internal/test/sim -run '^Test(Raft)?Simulation$$' -from $(TEST_SEED) -seeds 300000 -raft-seeds 100000 -count=1 -v -timeout 3h
-	go test ./internal/test/belief -run '^TestBeliefs$$' -from $(TEST_SEED) -for 1h -keep-going -count=1 -v -timeout 2h
-	go test ./internal/test/e2e/cluster -run '^TestOneHolderThroughRelays$$' -relay-for 10m -count=1 -v -timeout 1h
-	go test ./internal/test/belief ./internal/test/e2e/cluster -tags faults -run '^Test(Relay|Linear)?Faults$$' -count=1 -v -timeout 2h
-	go test ./internal/test/e2e/compat -tags faults -run '^TestOversizedEntryFaults$$' -count=1 -v -timeout 30m
-	go test ./cmd/server -run '^TestKilledAgainAndAgain$$' -lives 1000 -lives-for 1h -count=1 -v -timeout 2h
-	go test ./internal/test/e2e/cluster -run '^TestGap' -rounds 50 -strict -count=1 -v -timeout 1h
-	go test ./internal/test/e2e/cluster -run '^TestPartition(OneWay)?$$' -strict -count=50 -v -timeout 1h
-	go test ./internal/test/e2e/cluster -run '^Test(Kill|Pause)TheActive$$' -strict -count=1 -v
-	for nodes in 3 5; do go test ./internal/test/e2e/cluster -run '^TestRaftIsLinearizable$$' -fault-nodes $$nodes -fault-rounds 40 -count=1 -v -timeout 1h; done
-	go test ./internal/test/e2e/cluster -run '^TestExamplesUnderFaults$$' -all-example-faults -count=1 -v -timeout 1h
-	go -C internal/test/e2e/redislocks test -run '^TestFailover$$' -fault-rounds 50 -count=1 -v -timeout 1h
-	TEST_ALONE=1 go test ./internal/test/e2e -run '^TestAttacks$$' -attack 30s -count=1 -v -timeout 1h
-	go test -race ./internal/test/e2e -run '^TestSixtyFourClientsOnEightKeys$$' -stress 1m -count=1 -v
-	go test ./internal/test/e2e -run '^TestJavaRelease$$/shutdowns' -shutdowns 20 -count=1 -v -timeout 30m
-	go test ./internal/test/e2e -tags kotlin -run '^TestJavaFromKotlin$$' -count=1 -v -timeout 30m
-	go -C deploy/check test -tags release -run '^TestDemoWithComposeV2$$' -count=1 -v
-	GOCACHE=$$(go env GOCACHE) XDG_CACHE_HOME=$(CURDIR)/bin/no-runtimes $(MAKE) generated
-	$(MAKE) test-machines TEST_SEED=$(TEST_SEED)
-	$(MAKE) test-kubernetes
-	FUZZTIME=60 tools/fuzz.sh
-	$(TESTRUN) all
-
-.PHONY: clean
-clean: ## remove what was built
-	rm -rf bin clients/java/target clients/java/*/target examples/service/java/target
-
-# The steps of check, each on its own.
-
-.PHONY: setup tools format vet cross cross-gate lint workflows generated tidy todo vulnerabilities
 setup:
 	@tools/setup.sh
 
@@ -230,68 +134,7 @@ tools:
 	$(TOOL) -n templ
 	$(TOOL) -n esbuild
 
-format:
-	@unformatted=$$(gofmt -l .); \
-	if [[ -n $$unformatted ]]; then echo "not gofmt-ed:"; echo "$$unformatted"; exit 1; fi
+clean: ## remove what was built
+	rm -rf bin clients/java/target clients/java/*/target examples/service/java/target
 
-vet:
-	go vet ./...
-	go vet -tags faults,kotlin,machines ./...
-	$(TOOL) staticcheck ./...
-	go -C deploy/check vet -tags kubernetes,release ./...
-	go vet tools/packages/notices/main.go
-	go vet deploy/check/testdata/kubernetes/observer/main.go
-	go -C internal/test/e2e/redislocks vet ./...
-	go -C internal/web/codegen vet ./...
-	go -C bench vet ./...
-	go -C bench/etcd vet ./...
-
-# vet compiles the dependencies only for their types, so they are not optimized.
-UNOPTIMIZED := '-gcflags=all=-N -l -dwarf=false'
-
-# Type-checks the packages that have files for other systems than Linux, and what is released or tested for Windows.
-cross-gate:
-	GOOS=darwin GOARCH=arm64 go vet $(UNOPTIMIZED) -tags faults \
-		$$(GOOS=linux go list -tags faults,kotlin,machines -f '{{if .IgnoredGoFiles}}{{.ImportPath}}{{end}}' ./...)
-	GOOS=windows GOARCH=amd64 go vet $(UNOPTIMIZED) ./cmd/... ./client ./wire ./internal/test/e2e/windows
-
-# Also type-checks all modules for macOS, except bench, which is only for Linux.
-cross: cross-gate
-	GOOS=darwin GOARCH=arm64 go vet $(UNOPTIMIZED) -tags faults ./...
-	for module in deploy/check internal/test/e2e/redislocks internal/web/codegen bench/etcd; do \
-		GOOS=darwin GOARCH=arm64 go -C $$module vet $(UNOPTIMIZED) ./... || exit; \
-	done
-	GOOS=windows GOARCH=amd64 go build $(UNOPTIMIZED) ./client/... ./examples/...
-
-lint: setup
-	tools/lint.sh
-
-workflows:
-	go tool -modfile=tools/actionlint/go.mod actionlint .github/workflows/*.yml
-
-# Compares before and after instead of asking git, so that it works on a tree with changes in it.
-generated:
-	@sums() { find . \( -name '*_templ.go' -o -path './clients/js/index.*' -o -path './clients/js/testing.*' -o -path './deploy/kubernetes/*.yaml' \) -exec cksum {} + | sort; }; \
-	before=$$(sums); $(MAKE) -s templ commonjs manifests; \
-	if [[ $$before != "$$(sums)" ]]; then echo "generated files were out of date: run make generate and commit"; exit 1; fi
-
-tidy:
-	go mod tidy -diff
-	go -C tools mod tidy -diff
-	go -C tools/nfpm mod tidy -diff
-	go -C tools/actionlint mod tidy -diff
-	go -C tools/helm mod tidy -diff
-	go -C deploy/check mod tidy -diff
-	go -C internal/web/codegen mod tidy -diff
-	go -C internal/test/e2e/redislocks mod tidy -diff
-	go -C bench mod tidy -diff
-	go -C bench/etcd mod tidy -diff
-
-# The pattern is split so as not to find itself.
-todo:
-	@if grep -rnIwE 'TO''DO|FIX''ME|X''XX' --exclude-dir=.git --exclude-dir=bin --exclude-dir=target --exclude=go.sum .; then \
-		echo "finish it or file it: no such notes in the tree"; exit 1; fi
-
-# A report, not a gate: its database is on the network, and a new entry there must not break an old commit.
-vulnerabilities:
-	@curl -fsSo /dev/null --max-time 10 https://vuln.go.dev/index/modules.json.gz && $$(command -v timeout && echo 120) $(TOOL) govulncheck ./... || echo "govulncheck: findings above, or its database is out of reach; not a failure"
+include tools/check.mk bench/bench.mk

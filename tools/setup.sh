@@ -59,7 +59,7 @@ extract() (
 )
 extract promtool prometheus
 
-# Only make test-kubernetes sets this variable, because the programs take 900 MB. They use docker.io's containerd.
+# Only make test-kubernetes and make soak set this variable, because the programs take 900 MB. They use docker.io's containerd.
 if [[ -n ${TEST_KUBERNETES_DIR:-} && -z ${TEST_KUBECONFIG:-} && ! -x $TEST_KUBERNETES_DIR/bin/kubelet ]] && command -v micromamba >/dev/null; then
     echo "setup: installing Kubernetes in $TEST_KUBERNETES_DIR"
     micromamba create -y -p "$TEST_KUBERNETES_DIR" -c conda-forge kubernetes-{server,node,client}=1.34 etcd=3.4 cni-plugins=1.3 coredns=1.8 </dev/null >/dev/null
@@ -80,7 +80,7 @@ extract_kernel() (
     dpkg-deb -x ./*.deb "$1"
     rm -r "$PWD"
 )
-# Only make test-machines sets this variable.
+# Only make test-machines and make soak set this variable.
 if [[ -n ${TEST_KERNEL_DIR:-} ]]; then
     needed+=(qemu-system-x86_64:qemu-system-x86 qemu-aarch64:qemu-user mke2fs:e2fsprogs)
     extract_kernel "$TEST_KERNEL_DIR"

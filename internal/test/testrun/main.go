@@ -1,4 +1,4 @@
-// Command testrun runs a tier of the tests, or some of its stages: testrun test|gate|all [STAGE...]. It prints a line when each
+// Command testrun runs a tier of the tests, or some of its stages. It prints a line when each
 // stage starts and ends, and continues after a failure. It then runs each failed test again, alone, and
 // ends with what failed and how to repeat it. The complete output of a stage is in
 // bin/test/STAGE.log. With NO_SKIP=1, a skipped test is a failure.
@@ -7,11 +7,13 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"os"
 	"os/signal"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -22,7 +24,9 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	passed, err := run(ctx, os.Args[1:])
+	area := flag.String("area", "", "also choose the stages of these areas")
+	flag.Parse()
+	passed, err := run(ctx, flag.Args(), strings.Fields(*area))
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "testrun:", err)
 	}
@@ -31,11 +35,15 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, args []string) (passed bool, err error) {
+func run(ctx context.Context, args, areas []string) (passed bool, err error) {
 	if len(args) == 0 {
-		return false, errors.New("usage: testrun test|gate|all [STAGE...]")
+		return false, errors.New("usage: testrun [-area AREA] test|gate|all|soak [STAGE...]")
 	}
-	phases, err := plan(args[0], args[1:])
+	chosen, err := stagesOfAreas(areas)
+	if err != nil {
+		return false, err
+	}
+	phases, err := plan(args[0], append(chosen, args[1:]...))
 	if err != nil {
 		return false, err
 	}

@@ -18,7 +18,9 @@ const (
 	conformance = "holdfast/cmd/holdfast/internal/conformance"
 	docs        = "holdfast/internal/test/e2e/docs"
 	e2e         = "holdfast/internal/test/e2e"
+	locks       = "holdfast/internal/locks"
 	sim         = "holdfast/internal/test/sim"
+	supervise   = "holdfast/cmd/holdfast/internal/supervise"
 	testrun     = "holdfast/internal/test/testrun"
 	windows     = "holdfast/internal/test/e2e/windows"
 )
@@ -27,12 +29,12 @@ const redisLocks = "internal/test/e2e/redislocks" // a module of its own
 
 // core lists the packages whose tests need only Go and CPU time, and no race detector: they start no
 // goroutines, except for belief, which runs in virtual time.
-var core = []string{belief, "holdfast/internal/locks", sim, "holdfast/cmd/holdfast/internal/supervise", "holdfast/internal/replica", "holdfast/wire"}
+var core = []string{belief, locks, sim, supervise, "holdfast/internal/replica", "holdfast/wire"}
 
 // plan returns the phases of a tier. If stages are chosen, it has only those and the setup.
 func plan(tier string, chosen []string) ([]phase, error) {
 	if tier != "test" && runtime.GOOS != "linux" {
-		return nil, errors.New("the gate and the full tier need Linux: run make test here")
+		return nil, errors.New("this tier needs Linux: run make test here")
 	}
 	ordinary, err := ordinaryPackages()
 	if err != nil {
@@ -45,8 +47,10 @@ func plan(tier string, chosen []string) ([]phase, error) {
 		return choose(gate(ordinary), chosen)
 	case "all":
 		return choose(slices.Concat(shortTier(ordinary, runtime.GOOS), fullTier(ordinary)), chosen)
+	case "soak":
+		return choose(slices.Concat(shortTier(ordinary, runtime.GOOS), fullTier(ordinary), longRuns()), chosen)
 	}
-	return nil, fmt.Errorf("unknown tier %q: want test, gate or all", tier)
+	return nil, fmt.Errorf("unknown tier %q: want test, gate, all or soak", tier)
 }
 
 // ordinaryPackages lists the packages that have no stage of their own.

@@ -76,7 +76,9 @@ func (r *result) parse(output string) {
 		}
 		switch e.Action {
 		case "pass", "fail", "skip":
-			t.outcome = e.Action
+			if t.outcome != "fail" { // -count repeats a test
+				t.outcome = e.Action
+			}
 		case "attr":
 			t.slow = t.slow || e.Key == harness.SlowAttr
 			t.timed = t.timed || e.Key == harness.TimedAttr

@@ -31,6 +31,9 @@ func TestVerdicts(t *testing.T) {
 	alone := stage{name: "timed", env: harness.AloneEnv + "=1", timed: true}
 	inGate := mixed("", "TestOnlyInFullTier")
 	inGate.env = harness.GateEnv + "=1"
+	good := mixed("", "TestOneSubtestFails")
+	good.subtests = "good"
+	repeated := stage{name: "s", env: "RUNS='" + t.TempDir() + "'", flags: "-short -count=2", packages: "./testdata/flaky", tests: []string{"TestThenPasses"}}
 	for name, c := range map[string]struct {
 		stages         []stage
 		noSkip, passes bool
@@ -47,6 +50,8 @@ func TestVerdicts(t *testing.T) {
 		"limit on time":         {stages: []stage{mixed("", "TestPasses", "TestTimed"), alone}, want: "the step took 2s; the limit is 1s"},
 		"no timed test":         {stages: []stage{mixed("", "TestPasses"), alone}, want: "no earlier stage"},
 		"renamed test":          {stages: []stage{mixed("", "TestPasses", "TestGone")}, want: "TestGone, which does not exist"},
+		"chosen subtests":       {stages: []stage{good}, passes: true, want: "2 passed"},
+		"failure, then a pass":  {stages: []stage{repeated}, want: "the first run fails"},
 		"build error":           {stages: []stage{{name: "s", packages: "./testdata/broken"}}, want: "undefined: undeclared"},
 		"failure in TestMain":   {stages: []stage{{name: "s", packages: "./testdata/leak"}}, want: "found a goroutine"},
 		"crash":                 {stages: []stage{{name: "s", packages: "./testdata/crash"}}, want: ".log)\nTestCrashes did not finish\npanic: in another goroutine"},

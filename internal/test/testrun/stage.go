@@ -29,6 +29,7 @@ type stage struct {
 	packages string   // patterns
 	args     string   // for the test binaries
 	tests    []string // the only top-level tests to run, each of which must exist
+	subtests string   // the pattern for their subtests
 	skip     []string // top-level tests that another stage runs
 	timed    bool     // run the tests that earlier stages have found to be timed
 }
@@ -38,7 +39,7 @@ func (s stage) command(extraFlags string) string {
 	if s.shell != "" {
 		return strings.TrimSpace(s.env + " " + s.shell)
 	}
-	return s.goTest(extraFlags, anyOf(s.tests), s.packages)
+	return s.goTest(extraFlags, s.patternFor(testID{}), s.packages)
 }
 
 // goTest returns the command that runs the matching tests of some packages as the stage does.
@@ -71,11 +72,16 @@ func (s stage) repeat(id testID) string {
 	return command
 }
 
+// patternFor returns the pattern for a test, or for the stage's tests if id has no name.
 func (s stage) patternFor(id testID) string {
-	if id.name == "" {
-		return anyOf(s.tests)
+	pattern := anyOf(s.tests)
+	if id.name != "" {
+		pattern = "^" + strings.ReplaceAll(regexp.QuoteMeta(id.name), "/", "$/^") + "$"
 	}
-	return "^" + strings.ReplaceAll(regexp.QuoteMeta(id.name), "/", "$/^") + "$"
+	if s.subtests != "" && id == id.top() {
+		pattern += "/" + s.subtests
+	}
+	return pattern
 }
 
 // anyOf returns the pattern for these top-level tests, or "" if there are none.

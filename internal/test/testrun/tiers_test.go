@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"go/build"
 	"io/fs"
 	"os"
@@ -26,19 +27,12 @@ func mustListPackages(t *testing.T) []string {
 	return ordinary
 }
 
-// A test must run in the full tier, where none leaves itself out, or else in one of the longer runs.
+// A test must run in the full tier, where none leaves itself out, or else in one of the long runs.
 func TestEveryTestIsInATier(t *testing.T) {
 	harness.NeedLinux(t, "its list of packages")
 	var commands []string
-	for _, s := range stagesOf(fullTier(mustListPackages(t))) {
+	for _, s := range stagesOf(slices.Concat(fullTier(mustListPackages(t)), longRuns())) {
 		commands = append(commands, s.command(""))
-	}
-	makefile, err := os.ReadFile(root + "/Makefile")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, recipe := range regexp.MustCompile(`(?m)^(soak|test-\w+):.*\n(\t.*\n)+`).FindAllString(string(makefile), -1) {
-		commands = append(commands, strings.Split(strings.ReplaceAll(recipe, "$$", "$"), "\n")...)
 	}
 	selections := parseSelections(commands)
 	tests := findTests(t)
@@ -104,6 +98,36 @@ func TestChosenStages(t *testing.T) {
 	}
 	if _, err := choose(fullTier(nil), []string{"wine", "beer"}); err == nil || !regexp.MustCompile(`"beer".* deploy `).MatchString(err.Error()) {
 		t.Errorf("want an error that lists the stages, got %v", err)
+	}
+}
+
+// A name chooses one stage, and names its log.
+func TestOnlyTheSoakHasTheLongRuns(t *testing.T) {
+	harness.NeedLinux(t, "the tiers")
+	for _, s := range stagesOf(longRuns()) {
+		if phases, err := choose(slices.Concat(shortTier(nil, "linux"), fullTier(nil), longRuns()), []string{s.name}); len(stagesOf(phases)) != 2 {
+			t.Errorf("%s chooses %v: %v", s.name, phases, err)
+		}
+	}
+	for tier, has := range map[string]bool{"gate": false, "all": false, "soak": true} {
+		if _, err := plan(tier, []string{"long-model"}); (err == nil) != has {
+			t.Errorf("a long run in the tier %s: %v", tier, err)
+		}
+	}
+}
+
+func TestAreas(t *testing.T) {
+	_, unknown := stagesOfAreas([]string{"java", "cobol"})
+	for _, a := range areas {
+		if _, err := choose(fullTier(nil), strings.Fields(a.stages)); err != nil {
+			t.Errorf("%s: %v", a.name, err)
+		}
+		if !regexp.MustCompile(`(?s)"cobol".*\n  ` + a.name + ` `).MatchString(fmt.Sprint(unknown)) {
+			t.Errorf("want an error that lists %s, got %v", a.name, unknown)
+		}
+	}
+	if got, err := stagesOfAreas([]string{"go", "redis"}); !slices.Equal(got, []string{"cluster", "cancels", "redis-locks"}) {
+		t.Errorf("got %v, %v", got, err)
 	}
 }
 

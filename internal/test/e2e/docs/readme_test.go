@@ -102,7 +102,7 @@ func TestReadmeSamplesDoNotScrollSideways(t *testing.T) {
 // -run matches nothing.
 func TestReadmeNamesExistingChecks(t *testing.T) {
 	t.Parallel()
-	harness.Slow(t)
+	harness.Need(t, "make")
 	commands := inlineCommandPattern.FindAllStringSubmatch(readFile(t, readme)+readFile(t, repoRoot+"/docs/internals/guarantee-tests.md"), -1)
 	if len(commands) == 0 {
 		t.Fatal("the README names no command")
@@ -111,7 +111,7 @@ func TestReadmeNamesExistingChecks(t *testing.T) {
 		args := strings.Fields(m[1])
 		switch {
 		case args[0] == "make":
-			if !strings.Contains(readFile(t, repoRoot+"/Makefile"), "\n.PHONY: "+args[1]+"\n") {
+			if out, _ := exec.Command("make", "-C", repoRoot, "help-all").Output(); !strings.Contains(string(out), "make "+args[1]+" ") {
 				t.Errorf("%s: no such target", m[1])
 			}
 		case slices.Contains(args, "-run"):
