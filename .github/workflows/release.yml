@@ -30,6 +30,8 @@ jobs:
           go-version: "1.26"
           check-latest: true
           cache: false
+      - name: Stop on a known vulnerability
+        run: tools/vulnerabilities.sh
       - run: sudo apt-get update -q && sudo apt-get install -qy python3-pip maven buildah
       - uses: actions/setup-java@v5
         with:

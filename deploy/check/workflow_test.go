@@ -1,8 +1,8 @@
 package check
 
 import (
-	"os"
-	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,20 +32,31 @@ const standInForGH = `gh() {
 export -f gh
 `
 
+type workflowStep struct {
+	Run, Uses, If   string
+	ContinueOnError any `json:"continue-on-error"`
+}
+
+type workflowJob struct {
+	If              string
+	Needs           any // a name or a list
+	ContinueOnError any `json:"continue-on-error"`
+	Steps           []workflowStep
+}
+
+func releaseJobs(t *testing.T) map[string]workflowJob {
+	t.Helper()
+	var workflow struct{ Jobs map[string]workflowJob }
+	if err := yaml.Unmarshal(readFile(t, repoRoot+"/.github/workflows/release.yml"), &workflow); err != nil {
+		t.Fatal(err)
+	}
+	return workflow.Jobs
+}
+
 // publishStep returns the script with which the release workflow attaches the files.
 func publishStep(t *testing.T) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(repoRoot, ".github/workflows/release.yml"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var workflow struct {
-		Jobs map[string]struct{ Steps []struct{ Run string } }
-	}
-	if err := yaml.Unmarshal(text, &workflow); err != nil {
-		t.Fatal(err)
-	}
-	for _, step := range workflow.Jobs["publish"].Steps {
+	for _, step := range releaseJobs(t)["publish"].Steps {
 		if strings.Contains(step.Run, "gh release") {
 			return step.Run
 		}
@@ -77,5 +88,27 @@ func TestWorkflowAttachesTheFiles(t *testing.T) {
 				t.Errorf("got %q, want %q", got, test.want)
 			}
 		})
+	}
+}
+
+// The check runs in the job that builds, so that both use one Go version.
+func TestWorkflowPublishesNothingVulnerable(t *testing.T) {
+	t.Parallel()
+	jobs := releaseJobs(t)
+	build := jobs["build"]
+	setup := slices.IndexFunc(build.Steps, func(s workflowStep) bool { return strings.HasPrefix(s.Uses, "actions/setup-go@") })
+	check := slices.Index(build.Steps, workflowStep{Run: "tools/vulnerabilities.sh"})
+	if setup < 0 || check < setup || build.ContinueOnError != nil {
+		t.Error("the job build must run tools/vulnerabilities.sh after setup-go, unconditionally, and fail with it")
+	}
+
+	// With one of these functions in its condition, a job can run after a job that it needs has failed.
+	statusFunction := regexp.MustCompile(`(always|cancelled|failure|success)\(`)
+	for name, needed := range map[string]string{"publish": "build", "registries": "publish"} {
+		job := jobs[name]
+		needs, _ := job.Needs.([]any)
+		if job.Needs != needed && !slices.Contains(needs, any(needed)) || statusFunction.MatchString(job.If) {
+			t.Errorf("the job %s can run although %s has failed", name, needed)
+		}
 	}
 }
