@@ -30,9 +30,10 @@ trap 'rm -rf "$stage"' EXIT
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct 2>/dev/null || echo 315532800)
 export SOURCE_DATE_EPOCH
 
-# programs DIR builds for $GOOS and $GOARCH.
+# programs DIR builds for $GOOS and $GOARCH. docs/running/install.md repeats the settings, so that users get the same bytes.
 programs() {
-    local build=(env CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags "-s -w -X main.version=$version")
+    local build=(env GOFLAGS=-trimpath GOWORK=off GOEXPERIMENT= GOAMD64=v1 CGO_ENABLED=0
+        go build -buildvcs=false -ldflags "-s -w -X main.version=$version")
     "${build[@]}" -o "$1/" ./cmd/holdfast
     "${build[@]}" -o "$1/holdfastd$(go env GOEXE)" ./cmd/server
 }
