@@ -29,7 +29,7 @@ func buildRelease(t *testing.T, version, settings string) (exports string) {
 		git commit -qm source
 		git tag "$VERSION"
 		go mod download
-		make release
+		GOFLAGS="${GOFLAGS:-} -tags=builder" make release # the programs must not record the builder's flags
 		for rpm in bin/release/*.rpm; do test -s "$rpm"; done
 		tar -tzf "bin/release/holdfast-maven_$VERSION.tar.gz" "holdfast-maven/holdfast/holdfast/${VERSION#v}/holdfast-${VERSION#v}.jar"`)
 	if out, err := outputWithin(buildTimeout, build); err != nil {
@@ -64,6 +64,10 @@ func TestInstall(t *testing.T) {
 			runShell(t, t.TempDir(), exports+`unshare --net --mount --pid --fork --kill-child --mount-proc "$REPO/deploy/check/testdata/install/run.sh" `+name)
 		})
 	}
+	t.Run("rebuild", func(t *testing.T) {
+		t.Parallel()
+		testRebuild(t, exports)
+	})
 	t.Run("walkthrough", func(t *testing.T) {
 		t.Parallel()
 		testWalkthrough(t, exports)

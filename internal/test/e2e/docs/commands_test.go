@@ -38,6 +38,7 @@ var testedElsewhere = map[string]string{
 	"$ holdfast status":              "TestOnCallStatus",
 	"$ holdfast why report":          "TestOnCallWhy",
 	"$ holdfast history billing/run": "TestOnCallHistory",
+	"rebuilt=$(mktemp -d)":           "deploy/check, TestInstall/rebuild",
 	"make demo":                      "deploy/check, TestDemo",
 	"make image":                     "deploy/check, TestImageWithoutConfiguration",
 	"make install":                   "deploy/check, TestInstall and TestSystemdUnit",
