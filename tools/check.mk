@@ -52,6 +52,6 @@ todo:
 	@if grep -rnIwE 'TO''DO|FIX''ME|X''XX' --exclude-dir=.git --exclude-dir=bin --exclude-dir=target --exclude=go.sum .; then \
 		echo "finish it or file it: no such notes in the tree"; exit 1; fi
 
-# A report, not a gate: its database is on the network, and a new entry there must not break an old commit.
+# A report, not a gate: its database is on the network, and a new entry there must not break an old commit. In a release it is a gate.
 vulnerabilities:
-	@curl -fsSo /dev/null --max-time 10 https://vuln.go.dev/index/modules.json.gz && $$(command -v timeout && echo 120) $(TOOL) govulncheck ./... || echo "govulncheck: findings above, or its database is out of reach; not a failure"
+	@SYSTEMS=linux/amd64 tools/vulnerabilities.sh || echo "govulncheck: findings above, or its database is out of reach; not a failure"
