@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# kits.sh LANGUAGE: in an empty directory, one documented step installs the release's files for Linux, and the README's test passes.
+# kits.sh LANGUAGE: in an empty directory, one documented step installs the release's files for Linux, and the README's first lock and test work.
 # REPO is a repository in which a release was built. It runs in its own mount namespace.
 set -euxo pipefail
 release=${REPO:?}/bin/release
@@ -17,11 +17,23 @@ documented() {
 # has_notices DIR
 has_notices() { grep -r --include=THIRD-PARTY-NOTICES github.com/go-chi/chi "$1"; }
 
+# first_lock CLIENT FILE INTERPRETER starts the README's server in a network of its own, and runs its first program as FILE.
+first_lock() {
+    block "$1" 'Start a server' >server.sh
+    block "$1" 'Take a lock' >"$2"
+    unshare --net --pid --fork --kill-child sh -ec '
+        ip link set lo up
+        sh server.sh &
+        curl -fso /dev/null --noproxy "*" --retry 60 --retry-delay 1 --retry-all-errors 127.0.0.1:7621/readyz
+        "$@"' sh "$3" "$2" | grep -xE 'fencing token [0-9]+'
+}
+
 kit_python() {
     export PIP_NO_INDEX=1
     python_project
     cp "$release"/*.whl .
     documented 'pip install(?= ./holdfast-)'
+    PATH=$PWD/venv/bin:$PATH first_lock python first.py python
     python_test
     has_notices venv
     [[ $(head -c4 venv/bin/holdfast) == $'\x7fELF' ]]
@@ -38,6 +50,7 @@ kit_javascript() {
     javascript_project
     cp "$release"/*.tgz .
     documented 'npm install'
+    first_lock js first.mjs node
     javascript_test
     has_notices node_modules
     [[ $(head -c4 node_modules/.bin/holdfast) == $'\x7fELF' ]]

@@ -145,7 +145,7 @@ func TestPythonSamples(t *testing.T) {
 	checkOutlastsLease(r, program(newReader(t, readme).block("holdfast.Client.from_env", "lease=30", "lease=3")))
 	indented := strings.ReplaceAll("\n"+r.block("AsyncClient"), "\n", "\n    ")
 	runUnderFaults(r, []sample{
-		{kind: blockSample, command: program(r.block("holdfast.Client.from_env")), reportsRelease: true},
+		{kind: blockSample, command: program(r.block("holdfast.Client.from_env", "def write_report", "def unused")), reportsRelease: true},
 		{kind: blockSample, command: program(newReader(t, readme).block("holdfast.Client.from_env")), reportsRelease: true},
 		{kind: blockSample, command: program(pythonAsyncio + indented + "\nasyncio.run(main())"), reportsRelease: true},
 		{kind: blockSample, command: withClient(r.block("@order_lock", "orders/", "reports/") + `ship("daily")`), reportsRelease: true},
@@ -168,12 +168,27 @@ func TestJavaScriptSamples(t *testing.T) {
 	timer := r.start(program(nodeClient + r.block("setInterval", "240_000", "80", "300_000", "100")))
 	timer.expect("^working").send("fail").expect("^working").Kill()
 	runUnderFaults(r, []sample{
-		{kind: blockSample, command: program(r.block("fromEnv"))},
+		{kind: blockSample, command: program(r.block("fromEnv", "function writeReport", "function unused"))},
 		{kind: trySample, command: program(nodeClient + r.block("tryWithLock", "10_000", "2000"))},
 		{kind: jobSample, command: program(nodeClient + r.block("holdAtLeastMs", "setInterval(() => syncOnce().catch(console.error), 300_000)", "await syncOnce()"))},
 		{kind: leadSample, command: program(nodeClient + r.block("client.lead"))},
 	})
 	r.checkSamplesUsed()
+}
+
+// Other tests run the commands that install a client and its server as the manual or the README has
+// them, so the clients' READMEs must have the same.
+func TestClientReadmesHaveTestedInstallCommands(t *testing.T) {
+	manual, compose := readFile(t, repoRoot+"/docs/running/install.md"), newReader(t, readme).block("docker compose")
+	for _, client := range []string{"python", "js"} {
+		r := newReader(t, repoRoot+"/clients/"+client+"/README.md")
+		if install := strings.TrimSpace(r.block("./holdfastd-")); !strings.Contains(manual, "`"+install+"`") {
+			t.Errorf("%s: install.md does not have %q", client, install)
+		}
+		if got := r.block("docker compose"); got != compose {
+			t.Errorf("%s: got %q, want %q", client, got, compose)
+		}
+	}
 }
 
 // newClientReader starts a node for the README in dir. It also returns a command that changes to dir.
