@@ -57,7 +57,7 @@ const scriptWork = `sh -c 'echo "working $HOLDFAST_FENCING_TOKEN $$" >&2; exec c
 
 // recipeFromDocs returns the long-wait recipe with the test's key, address and work.
 func recipeFromDocs(g *gateway, key string) string {
-	recipe := regexp.MustCompile("(?s)```bash\n(key=report\n.*?)```").FindStringSubmatch(readRepoFile(g.t, "docs/reference/http-api.md"))
+	recipe := regexp.MustCompile("(?s)```bash\n#!/usr/bin/env bash\n(key=report\n.*?)```").FindStringSubmatch(readRepoFile(g.t, "docs/reference/http-api.md"))
 	if recipe == nil {
 		g.t.Fatal("docs/reference/http-api.md has no long-wait recipe")
 	}

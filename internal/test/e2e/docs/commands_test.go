@@ -54,6 +54,15 @@ type codeBlock struct {
 	text     string
 }
 
+// commands returns a shell block as part of a longer script. A block that is a script file runs in a
+// subshell, so that its traps end with it.
+func (b codeBlock) commands() string {
+	if strings.HasPrefix(b.text, "#!") {
+		return "(\n" + b.text + ")\n"
+	}
+	return b.text
+}
+
 // commandPattern matches the start of a line that a reader would type into a shell.
 var commandPattern = regexp.MustCompile(`(?m)^(\$ )?(bin/)?(holdfast|holdfastd|curl|make|docker|docker-compose|kubectl|helm|systemctl|openssl|go) `)
 
@@ -122,7 +131,7 @@ func pageScript(t *testing.T, page string) string {
 		case testedElsewhere[first] != "":
 			continue
 		case b.language == "sh" || b.language == "bash":
-			fmt.Fprintf(&s, "echo '--- line %d' >&2\n%s", b.line, b.text)
+			fmt.Fprintf(&s, "echo '--- line %d' >&2\n%s", b.line, b.commands())
 		case b.language == "console" && slices.Contains(cliReferencePages, page):
 			continue // TestCLIReferenceOutput runs it
 		case b.language == "console":

@@ -34,7 +34,8 @@ func TestLongWaitRecipeWithADelayedGrant(t *testing.T) {
 	defer resume()
 
 	r := newReader(t, repoRoot+"/docs/reference/http-api.md")
-	recipe := r.start(r.block("ticket=", "localhost:7621", front.URL, "lease=60", "lease=2"))
+	r.writeFile("recipe", r.block("ticket=", "localhost:7621", front.URL, "lease=60", "lease=2"))
+	recipe := r.start("./recipe")
 	r.awaitOutput("holdfast history report --http "+node.HTTPAddr, "expired")
 	other := harness.Dial(t, node.NativeAddr, "").Do(harness.Acquire("report", time.Millisecond)).Token
 	resume()

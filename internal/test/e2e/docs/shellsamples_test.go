@@ -24,7 +24,6 @@ var (
 	sampleOrKeyPattern = regexp.MustCompile(`--or-key (\S+)`)
 	sampleWaitPattern  = regexp.MustCompile(`(--wait |wait=)\w+`)
 	sampleWorkPattern  = regexp.MustCompile(`(?m)( -- ).*?( \|\| .*)?$|^\./deploy\.sh.*|echo "work[^"]*"`)
-	subshellPattern    = regexp.MustCompile(`(?m)^[()]`)
 	// What precedes a command in a transcript, a crontab, a systemd unit and a workflow.
 	commandPrefixPattern = regexp.MustCompile(`^(\$ |(\S+ \* \* \* \* )|ExecStart=| *run: )`)
 )
@@ -226,7 +225,6 @@ func (s *shellTrial) cancelWait() {
 		return
 	}
 	// If only the shell is signalled, the acquire continues, and its grant must be released.
-	s.script = subshellPattern.ReplaceAllString(s.script, "") // as the long-wait recipe says for a script
 	p = s.run("exit 0")
 	harness.Poll(s.t, "the sample to queue again", queued)
 	p.Signal(syscall.SIGTERM)

@@ -48,7 +48,7 @@ func standbyScript(t *testing.T, page string) string {
 	}
 	for _, b := range codeBlocks(t, page) {
 		if (b.language == "sh" || b.language == "bash") && localCurlPattern.MatchString(b.text) {
-			s.WriteString(refusalBranchPattern.ReplaceAllString(b.text, "\nelse exit 1; fi\n")) // the key is free now
+			s.WriteString(refusalBranchPattern.ReplaceAllString(b.commands(), "\nelse exit 1; fi\n")) // the key is free now
 		}
 	}
 	for _, m := range inlineCurlPattern.FindAllStringSubmatch(string(text), -1) {
