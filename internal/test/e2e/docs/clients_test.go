@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -188,6 +189,30 @@ func TestClientReadmesHaveTestedInstallCommands(t *testing.T) {
 		if got := r.block("docker compose"); got != compose {
 			t.Errorf("%s: got %q, want %q", client, got, compose)
 		}
+	}
+}
+
+// The tests of the samples replace the work, so this one runs each first program as it is printed.
+func TestClientReadmesTakeAFirstLock(t *testing.T) {
+	t.Parallel()
+	harness.Need(t, "node")
+	python := shellQuote(harness.PinnedRuntime(t, "python-newest").Program(t, "python3"))
+	for _, c := range []struct{ dir, sample, interpreter string }{
+		{"clients/python", "from_env", python + " -Bc "},
+		{"clients/js", "fromEnv", "node --input-type=module -e "},
+	} {
+		r, cd := newClientReader(t, c.dir)
+		r.start(cd + "exec " + c.interpreter + shellQuote(r.block(c.sample))).expect(`^fencing token \d+`).expectExit(0)
+	}
+}
+
+func TestClientReadmesInstallPythonFromAClone(t *testing.T) {
+	command := regexp.MustCompile("`pip install (\\./[^`]+)`").FindStringSubmatch(readFile(t, repoRoot+"/clients/python/README.md"))
+	if command == nil {
+		t.Fatal("the README does not install from a clone")
+	}
+	if !linkTargetExists(filepath.Join(repoRoot, command[1], "pyproject.toml"), "") {
+		t.Errorf("%s is not a Python project", command[1])
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -44,6 +45,22 @@ func TestLongWaitRecipeWithADelayedGrant(t *testing.T) {
 	if fmt.Sscan(working, &token); other == 0 || token <= other {
 		t.Errorf("the recipe worked with token %d after another client had %d", token, other)
 	}
+}
+
+// The recipe is refused without an auth token, and works with the change that its page describes.
+func TestLongWaitRecipeWithAnAuthToken(t *testing.T) {
+	t.Parallel()
+	harness.Need(t, "curl")
+	const page, token = repoRoot + "/docs/reference/http-api.md", "token-of-the-recipe"
+	advice := regexp.MustCompile("the line `(.+?)TOKEN` to a file, and add `(.+?)`").FindStringSubmatch(readFile(t, page))
+	if advice == nil {
+		t.Fatal("the page does not say how the recipe sends an auth token")
+	}
+	node := harness.StartServer(t, harness.Holdfastd, "HOLDFAST_AUTH_TOKEN="+token)
+	r := newReader(t, page)
+	r.start(r.block("ticket=", "localhost:7621", node.HTTPAddr)).expect("unauthenticated").expectExit(1)
+	r.writeFile("FILE", advice[1]+token+"\n")
+	r.start(r.block("ticket=", "localhost:7621", node.HTTPAddr, "curl ", "curl "+advice[2]+" ")).expect("^working").expectExit(0)
 }
 
 // The sample works only if it reads both the grant and the extension within the lease.
