@@ -30,6 +30,7 @@ func mustListPackages(t *testing.T) []string {
 // A test must run in the full tier, where none leaves itself out, or else in one of the long runs.
 func TestEveryTestIsInATier(t *testing.T) {
 	harness.NeedLinux(t, "its list of packages")
+	t.Setenv("MACHINEFLAGS", "") // of the make soak that runs this test
 	var commands []string
 	for _, s := range stagesOf(slices.Concat(fullTier(mustListPackages(t)), longRuns())) {
 		commands = append(commands, s.command(""))
