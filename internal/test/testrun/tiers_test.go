@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"go/build"
 	"io/fs"
@@ -129,6 +130,35 @@ func TestAreas(t *testing.T) {
 	}
 	if got, err := stagesOfAreas([]string{"go", "redis"}); !slices.Equal(got, []string{"cluster", "cancels", "redis-locks"}) {
 		t.Errorf("got %v, %v", got, err)
+	}
+}
+
+func TestAnAreaChoosesStages(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // so that no stage runs if the area is ignored
+	_, err := run(ctx, []string{"test"}, []string{"redis"})
+	if !strings.Contains(fmt.Sprint(err), `unknown stage "redis-locks"`) {
+		t.Errorf("the short tier lacks the area's stage, but got %v", err)
+	}
+}
+
+func TestMakeVariablesReachTheLongRuns(t *testing.T) {
+	t.Setenv("TEST_SEED", "77")
+	t.Setenv("SCENARIOS", "resize")
+	t.Setenv("MACHINEFLAGS", "-cuts 3")
+	repeats := map[string]string{}
+	for _, s := range stagesOf(longRuns()) {
+		repeats[s.name] = s.repeat(testID{pkg: s.packages})
+	}
+	for _, c := range []struct{ stage, want string }{
+		{"long-sim", " -from 77 "},
+		{"long-belief", " -from 77 "},
+		{"kubernetes", " -run '^(TestKubernetes)$/resize' "},
+		{"machines", " -cuts 3"},
+	} {
+		if !strings.Contains(repeats[c.stage], c.want) {
+			t.Errorf("want %q in %s", c.want, repeats[c.stage])
+		}
 	}
 }
 
