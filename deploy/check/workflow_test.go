@@ -101,6 +101,9 @@ func TestWorkflowPublishesNothingVulnerable(t *testing.T) {
 	if setup < 0 || check < setup || build.ContinueOnError != nil {
 		t.Error("the job build must run tools/vulnerabilities.sh after setup-go, unconditionally, and fail with it")
 	}
+	if setting := regexp.MustCompile(`SYSTEMS|VULNDB`).Find(readFile(t, repoRoot+"/.github/workflows/release.yml")); setting != nil {
+		t.Errorf("the workflow sets %s, but must check every system against Go's database", setting)
+	}
 
 	// With one of these functions in its condition, a job can run after a job that it needs has failed.
 	statusFunction := regexp.MustCompile(`(always|cancelled|failure|success)\(`)
