@@ -12,7 +12,10 @@ import (
 	"testing"
 )
 
-const advisoryID = "GO-2099-0001"
+const (
+	advisoryID = "GO-2099-0001"
+	dependency = "github.com/munnerz/goautoneg" // a small one of the server's
+)
 
 // serveDatabase serves the files of a Go vulnerability database on loopback, and returns its URL.
 func serveDatabase(t *testing.T, files map[string]string) string {
@@ -30,14 +33,19 @@ func serveDatabase(t *testing.T, files map[string]string) string {
 	return server.URL
 }
 
-// advisory returns a database in which one function of the standard library is vulnerable until the Go version fixed.
+// advisory returns a database in which one function is vulnerable until the version fixed. A package outside the standard
+// library must be the root of its module.
 func advisory(pkg, function, fixed string) map[string]string {
+	module, others := "stdlib", ""
+	if strings.Contains(pkg, ".") {
+		module, others = pkg, `,{"path":"stdlib"}`
+	}
 	return map[string]string{
-		"/index/modules": fmt.Sprintf(`[{"path":"stdlib","vulns":[{"id":%q,"fixed":%q}]}]`, advisoryID, fixed),
+		"/index/modules": fmt.Sprintf(`[{"path":%q,"vulns":[{"id":%q,"fixed":%q}]}%s]`, module, advisoryID, fixed, others),
 		"/ID/" + advisoryID: fmt.Sprintf(`{"id":%q,"database_specific":{},"affected":[{
-			"package":{"name":"stdlib","ecosystem":"Go"},
+			"package":{"name":%q,"ecosystem":"Go"},
 			"ranges":[{"type":"SEMVER","events":[{"introduced":"0"},{"fixed":%q}]}],
-			"ecosystem_specific":{"imports":[{"path":%q,"symbols":[%q]}]}}]}`, advisoryID, fixed, pkg, function),
+			"ecosystem_specific":{"imports":[{"path":%q,"symbols":[%q]}]}}]}`, advisoryID, module, fixed, pkg, function),
 	}
 }
 
@@ -55,7 +63,8 @@ func smallTree(t *testing.T) string {
 	runShell(t, repoRoot, `cd '`+dir+`'
 		mkdir -p tools cmd/holdfast cmd/server examples
 		cp "$OLDPWD"/tools/{vulnerabilities.sh,go.mod,go.sum} tools
-		go mod init holdfast`)
+		cp "$OLDPWD"/go.{mod,sum} .`)
+	writeFile(t, dir+"/cmd/server/x_linux_amd64.go", "package main\nimport \""+dependency+"\"\nfunc init() { goautoneg.ParseAccept(\"\") }")
 	for file, code := range map[string]string{
 		"cmd/holdfast/main.go":         "func main() { bits.Len8(1) }",
 		"cmd/server/main.go":           "func main() { bits.Len16(1) }\nfunc Unused() { bits.Reverse8(1) }",
@@ -86,6 +95,7 @@ func TestVulnerabilities(t *testing.T) {
 		{"called only on Windows", tree, unfixed("OnesCount8"), advisoryID},
 		{"called only on Apple silicon", tree, unfixed("OnesCount16"), advisoryID},
 		{"called by the real server", repoRoot, serveDatabase(t, advisory("net/http", "Server.Serve", "1.99.0")), advisoryID},
+		{"called in a dependency", tree, serveDatabase(t, advisory(dependency, "ParseAccept", "1.99.0")), advisoryID},
 		{"called by an unused function", tree, unfixed("Reverse8"), ""},
 		{"called by a test", tree, unfixed("Reverse16"), ""},
 		{"called by an example", tree, unfixed("Reverse32"), ""},
