@@ -51,14 +51,19 @@ func (s stage) goTest(extraFlags, pattern, packages string) string {
 	// Go's test cache does not see the programs that tests build or start.
 	words = append(words, "test -count=1", extraFlags, s.flags)
 	if pattern != "" {
-		words = append(words, "-run", "'"+strings.ReplaceAll(pattern, "'", `'\''`)+"'")
+		words = append(words, "-run", quote(pattern))
 	}
 	if len(s.skip) > 0 && pattern == "" {
-		words = append(words, "-skip", "'"+anyOf(s.skip)+"'")
+		words = append(words, "-skip", quote(anyOf(s.skip)))
 	}
 	words = append(words, packages, s.args)
 	return strings.Join(slices.DeleteFunc(words, func(w string) bool { return w == "" }), " ")
 }
+
+func quote(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
+
+// fromMake returns the assignment of a variable that make exports, so that a stage's command also works without make.
+func fromMake(name string) string { return name + "=" + quote(os.Getenv(name)) }
 
 // repeat returns the command that repeats one test, a package's tests if id has no name, or a shell command.
 func (s stage) repeat(id testID) string {

@@ -146,6 +146,8 @@ func TestMakeVariablesReachTheLongRuns(t *testing.T) {
 	t.Setenv("TEST_SEED", "77")
 	t.Setenv("SCENARIOS", "resize")
 	t.Setenv("MACHINEFLAGS", "-cuts 3")
+	t.Setenv("TEST_KERNEL_DIR", "/a kernel")
+	t.Setenv("TEST_KUBERNETES_DIR", "/k8s")
 	repeats := map[string]string{}
 	for _, s := range stagesOf(longRuns()) {
 		repeats[s.name] = s.repeat(testID{pkg: s.packages})
@@ -155,6 +157,9 @@ func TestMakeVariablesReachTheLongRuns(t *testing.T) {
 		{"long-belief", " -from 77 "},
 		{"kubernetes", " -run '^(TestKubernetes)$/resize' "},
 		{"machines", " -cuts 3"},
+		// Only make sets these, so a command that repeats a failure must name them.
+		{"machines", "TEST_KERNEL_DIR='/a kernel' go "},
+		{"kubernetes", "TEST_KUBERNETES_DIR='/k8s' go "},
 	} {
 		if !strings.Contains(repeats[c.stage], c.want) {
 			t.Errorf("want %q in %s", c.want, repeats[c.stage])
