@@ -20,6 +20,16 @@ func rebuildBlock(t *testing.T) string {
 	return strings.TrimSuffix(string(block), "```")
 }
 
+// A release that is built without one of these settings differs only if the builder's environment has it.
+func TestRebuildHasTheSettingsOfTheRelease(t *testing.T) {
+	t.Parallel()
+	settings := regexp.MustCompile(`GOFLAGS=\S*( \w+=\S*)*`)
+	released := settings.Find(readFile(t, repoRoot+"/tools/release.sh"))
+	if rebuilt := settings.FindString(rebuildBlock(t)); released == nil || rebuilt != string(released) {
+		t.Errorf("release.sh has %q, and install.md has %q", released, rebuilt)
+	}
+}
+
 // testRebuild follows the manual on the programs that buildRelease has built for this machine. It uses another
 // directory, a source archive, an empty build cache, and Go settings that would each spoil an ordinary build.
 func testRebuild(t *testing.T, exports string) {
