@@ -31,6 +31,7 @@ func TestLikeAMac(t *testing.T) {
 	cmd.Dir = repoRoot
 	goRoot := strings.TrimSpace(goOutput(t, "linux", "env", "GOROOT")) // go finds it through /proc
 	cmd.Env = append(os.Environ(), "GOFLAGS=-overlay="+macOverlay(t), "GOROOT="+goRoot)
+	cmd.Env = append(cmd.Env, harness.BinDirEnv+"=") // the programs that other stages have built are those for Linux
 	mustRun(t, cmd)
 }
 
