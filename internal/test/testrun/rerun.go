@@ -21,7 +21,7 @@ func (r *runner) rerunEach(ctx context.Context, matches func(testID) bool) {
 	for _, res := range r.results {
 		for i := range res.failures {
 			f := &res.failures[i]
-			if !matches(f.id) {
+			if !matches(f.id) || res.stage.noRerun {
 				continue
 			}
 			logFile := filepath.Join(r.logDir, fmt.Sprintf("%s-rerun-%d.log", res.stage.name, i+1))

@@ -58,3 +58,14 @@ func TestFailedPackagesRunAgainLast(t *testing.T) {
 		t.Error(report)
 	}
 }
+
+func TestClustersAndMachinesDoNotRunAgain(t *testing.T) {
+	for _, s := range stagesOf(longRuns()) {
+		failures := []failure{{id: testID{s.packages, "TestA"}}}
+		r := &runner{results: []*result{{stage: s, failures: failures}}}
+		r.rerunFailures(t.Context())
+		if runsOnce := s.name == "kubernetes" || s.name == "machines"; (failures[0].alone == "") != runsOnce {
+			t.Errorf("%s: the rerun's outcome is %q", s.name, failures[0].alone)
+		}
+	}
+}
