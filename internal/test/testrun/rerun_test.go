@@ -59,12 +59,12 @@ func TestFailedPackagesRunAgainLast(t *testing.T) {
 	}
 }
 
-func TestClustersAndMachinesDoNotRunAgain(t *testing.T) {
-	for _, s := range stagesOf(longRuns()) {
+func TestStagesThatNeedACleanupDoNotRunAgain(t *testing.T) {
+	for _, s := range stagesOf(slices.Concat(fullTier(nil), longRuns())) {
 		failures := []failure{{id: testID{s.packages, "TestA"}}}
 		r := &runner{results: []*result{{stage: s, failures: failures}}}
 		r.rerunFailures(t.Context())
-		if runsOnce := s.name == "kubernetes" || s.name == "machines"; (failures[0].alone == "") != runsOnce {
+		if (failures[0].alone == "") != slices.Contains([]string{"release", "kubernetes", "machines"}, s.name) {
 			t.Errorf("%s: the rerun's outcome is %q", s.name, failures[0].alone)
 		}
 	}

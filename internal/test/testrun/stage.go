@@ -32,7 +32,7 @@ type stage struct {
 	subtests string   // the pattern for their subtests
 	skip     []string // top-level tests that another stage runs
 	timed    bool     // run the tests that earlier stages have found to be timed
-	noRerun  bool     // a rerun would time out, and so leave its cluster or virtual machine running
+	noRerun  bool     // a rerun would time out, and so skip its cleanup
 }
 
 // command returns the stage's command. extraFlags is for go test.

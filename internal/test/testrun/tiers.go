@@ -138,7 +138,7 @@ func fullTier(ordinary []string) []phase {
 			{name: "timed", env: harness.AloneEnv + "=1", flags: "-p 1", timed: true},
 			{name: "demos", module: "deploy/check", flags: "-parallel 2", packages: ".", tests: demos},
 			{name: "fuzz", shell: "FUZZTIME=5 FUZZTARGETS='" + fuzzed + "' tools/fuzz.sh"},
-			{name: "release", env: fromMake("TEST_REGISTRIES_DIR"), module: "deploy/check", flags: "-tags release -timeout 1h", packages: ".", tests: []string{"TestRelease"}},
+			{name: "release", env: fromMake("TEST_REGISTRIES_DIR"), module: "deploy/check", flags: "-tags release -timeout 1h", packages: ".", tests: []string{"TestRelease"}, noRerun: true},
 		}},
 	}
 }
