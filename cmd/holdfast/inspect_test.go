@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/internal/clientside/httpapi"
+	"holdfast/cmd/holdfast/internal/httpapi"
 )
 
 // acquireKeys acquires each key with the owner "owner-of-KEY", and returns the fencing tokens.

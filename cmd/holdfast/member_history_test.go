@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"holdfast/internal/clientside/httpapi"
+	"holdfast/cmd/holdfast/internal/httpapi"
 	"holdfast/internal/test/harness"
 )
 

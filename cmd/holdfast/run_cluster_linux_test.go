@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"holdfast/internal/clientside/httpapi"
+	"holdfast/cmd/holdfast/internal/httpapi"
 	"holdfast/internal/test/harness"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"holdfast/internal/clientside/httpapi"
+	"holdfast/cmd/holdfast/internal/httpapi"
 	"holdfast/internal/test/harness"
 	"holdfast/wire"
 )

@@ -29,7 +29,7 @@ var groupImports = map[string][]string{
 	"cmd/server": {"base", "node", "daemon"},
 
 	// The clients import nothing of the server.
-	"clientside":   {"base", "wire", "client"},
+	"clientside":   {"base"},
 	"client":       {"base", "wire", "clientside"},
 	"cmd/holdfast": {"base", "auth", "wire", "clientside", "client"},
 	"examples":     {"client"},
@@ -77,7 +77,7 @@ func TestGroups(t *testing.T) {
 
 func TestGroupsFixture(t *testing.T) {
 	got := checkGroups(map[string][]string{
-		"cmd/holdfast/internal/cli": {"internal/clientside/httpapi", "cmd/server"},
+		"cmd/holdfast/internal/cli": {"internal/clientside/connenv", "cmd/server"},
 		"internal/base/parse":       {"internal/base/escape", "internal/locks"},
 		"internal/daemon/config":    {"internal/node/history", "internal/clientside/connenv", "internal/web/webtest"},
 		"internal/stray":            {},

@@ -56,19 +56,19 @@ var seededFaults = []struct{ name, file, old, changed string }{
 	{"a merge forgets the releases of an idle node", "internal/replica/merge.go", "isAncestor && !t.offer.Active", "isAncestor"},
 
 	// The Redis proxy keeps the order of commands,
-	{"a Redis command does not wait for its turn", "internal/clientside/redisproxy/order.go", "!t.tryStart()", "false"},
-	{"a Redis extension ignores a request in doubt", "internal/clientside/redisproxy/commit.go", "!t.promises.mayPromise(", "false && !t.promises.mayPromise("},
-	{"Redis pollers read their keys only in their turn", "internal/clientside/redisproxy/request.go", "len(r.turn.queues) > 1", "false"},
-	{"a late Redis command changes the next holder's grant", "internal/clientside/redisproxy/age.go", "lateBy <= 0 ||", "true ||"},
-	{"a late Redis command changes the grant of an earlier acquire", "internal/clientside/redisproxy/age.go", "if t.mayMeanExpiredGrant(", "if false && t.mayMeanExpiredGrant("},
+	{"a Redis command does not wait for its turn", "cmd/holdfast/internal/redisproxy/order.go", "!t.tryStart()", "false"},
+	{"a Redis extension ignores a request in doubt", "cmd/holdfast/internal/redisproxy/commit.go", "!t.promises.mayPromise(", "false && !t.promises.mayPromise("},
+	{"Redis pollers read their keys only in their turn", "cmd/holdfast/internal/redisproxy/request.go", "len(r.turn.queues) > 1", "false"},
+	{"a late Redis command changes the next holder's grant", "cmd/holdfast/internal/redisproxy/age.go", "lateBy <= 0 ||", "true ||"},
+	{"a late Redis command changes the grant of an earlier acquire", "cmd/holdfast/internal/redisproxy/age.go", "if t.mayMeanExpiredGrant(", "if false && t.mayMeanExpiredGrant("},
 	// cleans up after a client that leaves,
-	{"an unreported Redis grant is kept", "internal/clientside/redisproxy/replies.go", "r.hasFailed() || !written", "r.hasFailed()"},
+	{"an unreported Redis grant is kept", "cmd/holdfast/internal/redisproxy/replies.go", "r.hasFailed() || !written", "r.hasFailed()"},
 	{"a grant is declined on one connection only", "client/decline.go", "c.connsToActive()", "c.connsToActive(); conns = conns[:min(len(conns), 1)]"},
-	{"an unreported Redis grant is released unconditionally", "internal/clientside/redisproxy/replies.go", "client.Decline(", "client.Release("},
+	{"an unreported Redis grant is released unconditionally", "cmd/holdfast/internal/redisproxy/replies.go", "client.Decline(", "client.Release("},
 	// and gives true replies.
-	{"an expired Redis lease is reported", "internal/clientside/redisproxy/replies.go", "r.reply = errExpiredInFlight", ""},
-	{"an outage looks like a Redis key that is taken", "internal/clientside/redisproxy/cluster.go", "return token, err", "if errors.Is(err, client.ErrNoActive) || ctx.Err() != nil { err = nil }; return token, err"},
-	{"an outage is a Redis ERR", "internal/clientside/redisproxy/resp/errors.go", `"UNAVAILABLE"`, `"ERR"`},
+	{"an expired Redis lease is reported", "cmd/holdfast/internal/redisproxy/replies.go", "r.reply = errExpiredInFlight", ""},
+	{"an outage looks like a Redis key that is taken", "cmd/holdfast/internal/redisproxy/cluster.go", "return token, err", "if errors.Is(err, client.ErrNoActive) || ctx.Err() != nil { err = nil }; return token, err"},
+	{"an outage is a Redis ERR", "cmd/holdfast/internal/redisproxy/resp/errors.go", `"UNAVAILABLE"`, `"ERR"`},
 }
 
 // TestFaults takes minutes, so this test reports sooner that a fault no longer applies to the code.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"holdfast/internal/clientside/redisproxy"
+	"holdfast/cmd/holdfast/clitest"
 )
 
 const (
@@ -80,7 +80,7 @@ func (w *world) startProxy(host int, route string, d *lockedRand) (addr string) 
 	c, l := w.connect(host, route, d), w.listen(endpoint{w.newHost(), redisPort}, nil)
 	w.wg.Go(func() {
 		defer c.Close()
-		redisproxy.New(redisproxy.Config{Prefix: redisPrefix, MaxConnections: 1024}, c).Serve(w.ctx, l)
+		clitest.NewRedisProxy(clitest.RedisConfig{Prefix: redisPrefix, MaxConnections: 1024}, c).Serve(w.ctx, l)
 	})
 	return l.at.String()
 }

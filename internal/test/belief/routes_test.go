@@ -9,7 +9,7 @@ import (
 	"net/url"
 
 	"holdfast/client"
-	"holdfast/internal/clientside/httpapi"
+	"holdfast/cmd/holdfast/clitest"
 )
 
 // movingRank is the only node that moves, and forwardingRank the one that forwards for clients that
@@ -61,7 +61,7 @@ func (w *world) connect(host int, route string, d *lockedRand) *client.Client {
 func (w *world) newClient(host int, follow client.Follow, addrs ...string) *client.Client {
 	dial := w.dialer(host)
 	if base, err := url.Parse(addrs[0]); err == nil && base.Scheme == "http" {
-		tunnel := httpapi.Config{Bases: []*url.URL{base}, Dial: dial}
+		tunnel := clitest.HTTPConfig{Bases: []*url.URL{base}, Dial: dial}
 		dial = func(ctx context.Context, _, base string) (net.Conn, error) { return tunnel.DialTunnel(ctx, base) }
 	}
 	opts := []client.Option{client.WithDialer(w.countRequests(host, dial)), client.WithFollow(follow), client.WithOwner(fmt.Sprint("c", host))}

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/cmd/holdfast/internal/httpapi"
 	"holdfast/cmd/holdfast/internal/session"
-	"holdfast/internal/clientside/httpapi"
 )
 
 // Workload is the request pattern of a run.

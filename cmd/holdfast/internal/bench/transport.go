@@ -10,8 +10,8 @@ import (
 	"net/http"
 	"time"
 
+	"holdfast/cmd/holdfast/internal/httpapi"
 	"holdfast/cmd/holdfast/internal/session"
-	"holdfast/internal/clientside/httpapi"
 	"holdfast/wire"
 )
 

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"net/http"
 
+	"holdfast/cmd/holdfast/internal/httpapi"
 	"holdfast/internal/base/parse"
 	"holdfast/internal/clientside/connenv"
-	"holdfast/internal/clientside/httpapi"
 )
 
 // Route returns the outbound proxy and the extra headers, if the user has given HTTP addresses. The

@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"testing"
 
-	"holdfast/internal/clientside/httpapi"
+	"holdfast/cmd/holdfast/internal/httpapi"
 )
 
 // A proxy such as nginx may still route to the old node after a switchover, so a standby's view

@@ -9,7 +9,7 @@ import (
 
 	"holdfast/cmd/holdfast/internal/cli"
 	"holdfast/cmd/holdfast/internal/goldentest"
-	"holdfast/internal/clientside/httpapi"
+	"holdfast/cmd/holdfast/internal/httpapi"
 )
 
 func TestStatusOutput(t *testing.T) {

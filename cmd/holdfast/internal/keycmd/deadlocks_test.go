@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"holdfast/cmd/holdfast/internal/cli"
-	"holdfast/internal/clientside/httpapi"
+	"holdfast/cmd/holdfast/internal/httpapi"
 )
 
 func TestTruncatedDeadlockOutput(t *testing.T) {

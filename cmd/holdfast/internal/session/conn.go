@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/internal/clientside/fanout"
+	"holdfast/cmd/holdfast/internal/fanout"
 	"holdfast/wire"
 )
 

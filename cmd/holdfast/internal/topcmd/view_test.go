@@ -16,7 +16,7 @@ import (
 	"holdfast/cmd/holdfast/internal/cli"
 	"holdfast/cmd/holdfast/internal/clustercmd"
 	"holdfast/cmd/holdfast/internal/goldentest"
-	"holdfast/internal/clientside/httpapi"
+	"holdfast/cmd/holdfast/internal/httpapi"
 )
 
 func newTestTopSample() *topSample {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"holdfast/client"
-	"holdfast/internal/clientside/redisproxy"
+	"holdfast/cmd/holdfast/clitest"
 	"holdfast/internal/test/harness"
 )
 
@@ -32,12 +32,12 @@ func (c *cluster) overRedis(t *testing.T) sender {
 func (c *cluster) startProxy(t *testing.T, who credential, password string) (addr string) {
 	backend, err := client.New([]string{c.active.NativeAddr}, client.WithAuthToken(who.secret()))
 	check(t, err)
-	cfg := redisproxy.Config{Prefix: "app/", Password: password, DefaultTTL: 5 * time.Minute, MaxConnections: 1000}
+	cfg := clitest.RedisConfig{Prefix: "app/", Password: password, DefaultTTL: 5 * time.Minute, MaxConnections: 1000}
 	ln, err := cfg.Listen("127.0.0.1:0")
 	check(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	var serving sync.WaitGroup
-	serving.Go(func() { redisproxy.New(cfg, backend).Serve(ctx, ln) })
+	serving.Go(func() { clitest.NewRedisProxy(cfg, backend).Serve(ctx, ln) })
 	t.Cleanup(func() {
 		cancel()
 		serving.Wait()

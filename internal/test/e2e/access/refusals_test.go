@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/cmd/holdfast/clitest"
 	"holdfast/internal/auth"
-	"holdfast/internal/clientside/redisproxy"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
 	"holdfast/internal/web"
@@ -172,7 +172,7 @@ func TestEveryOperationHasARow(t *testing.T) {
 	for _, op := range ws.Operations() {
 		needWord("WebSocket op", op, socketOperations)
 	}
-	for _, name := range redisproxy.KeyCommands() {
+	for _, name := range clitest.RedisKeyCommands() {
 		needWord("Redis command", name, redisOperations)
 	}
 	rows := append(slices.Clone(httpOperations), signInOperation)

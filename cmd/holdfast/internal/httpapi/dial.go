@@ -1,0 +1,36 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/url"
+
+	"holdfast/cmd/holdfast/internal/fanout"
+)
+
+// dial connects to addr. If its host has several IP addresses, dial picks one at which a server
+// responds.
+func (cfg Config) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	u := ctx.Value(requestURLKey{}).(*url.URL)
+	if cfg.Route.Proxy.IsUsedFor(u) {
+		return cfg.Route.Proxy.Dial(ctx, u)
+	}
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	if cfg.Dial != nil {
+		return cfg.Dial(ctx, network, addr)
+	}
+	return fanout.Dial(ctx, addr, func(nc net.Conn) error {
+		if u.Scheme == "https" {
+			secure := cmp.Or(cfg.TLS, &tls.Config{}).Clone()
+			secure.ServerName = cmp.Or(secure.ServerName, u.Hostname())
+			nc = tls.Client(nc, secure)
+		}
+		fmt.Fprintf(nc, "HEAD /livez HTTP/1.0\r\nHost: %s\r\n\r\n", HostHeader(u))
+		_, err := nc.Read(make([]byte, 1))
+		return err
+	})
+}
