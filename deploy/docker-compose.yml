@@ -45,7 +45,7 @@ services:
       context: ..
       args:
         GOPROXY: ${GOPROXY:-} # where Go's modules come from; empty: the public proxy
-        VERSION: ${VERSION:-v0.2.6-dev}
+        VERSION: ${VERSION:-v0.3.0-dev}
     command: [init, --config, /data/env]
     volumes: ["config:/data"]
     network_mode: none

@@ -18,7 +18,7 @@ const READ_BYTES = 16 * 1024;
 /** The code of the error where HTTP is spoken. */
 export const HTTP_PORT = "HTTP_PORT";
 
-const SOFTWARE = "holdfast-js/0.2.6"; // tools/version.sh writes the version
+const SOFTWARE = "holdfast-js/0.3.0"; // tools/version.sh writes the version
 
 /**
  * @typedef {object} Hooks

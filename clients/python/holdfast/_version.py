@@ -1,3 +1,3 @@
 """A copy of the file VERSION, written by tools/version.sh."""
 
-__version__ = "0.2.6"
+__version__ = "0.3.0"
