@@ -16,6 +16,7 @@ import (
 //	HOLDFAST_AUTH_TOKEN or HOLDFAST_AUTH_TOKEN_FILE    the auth token
 //	HOLDFAST_TLS, _CA, _CERT, _KEY and _SERVER_NAME    TLS; any of them turns it on
 //
+// Files are read as UTF-8, with or without a byte order mark.
 // The token file, the client certificate and its key are read again for each connection, so that
 // they can be replaced. While they are unusable, the last good ones stay in use.
 // WithAuthToken, WithAuthTokenFunc and WithTLS override their variables.
@@ -51,10 +52,10 @@ func readEnv(opts []Option) (addrs []string, fromEnv []Option, err error) {
 		}
 	}
 	if cfg.authToken == nil {
-		cfg.authToken, err = connenv.Token(getenv)
+		cfg.authToken, err = connenv.Token(getenv, connenv.UTF8)
 	}
 	if cfg.tls == nil && err == nil {
-		cfg.tls, err = connenv.TLSFlags{}.Config(getenv)
+		cfg.tls, err = connenv.TLSFlags{}.Config(getenv, connenv.UTF8)
 	}
 	return addrs, []Option{WithAuthTokenFunc(cfg.authToken), WithTLS(cfg.tls)}, err
 }

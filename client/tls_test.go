@@ -69,7 +69,7 @@ func TestTLSVerifiesTheNameAtEveryAddress(t *testing.T) {
 			t.Run(where+"/"+c.name, func(t *testing.T) {
 				inBubble(t, 1, func(h *harness) {
 					ca := certstest.New(h, "ca")
-					trusting, err := connenv.TLSFlags{CA: ca.File}.Config(func(string) string { return "" })
+					trusting, err := connenv.TLSFlags{CA: ca.File}.Config(func(string) string { return "" }, connenv.UTF8)
 					if err != nil {
 						h.Fatal(err)
 					}

@@ -14,12 +14,13 @@ import (
 // keyPair is a client certificate whose files may be renewed. It is safe for concurrent use.
 type keyPair struct {
 	certFile, keyFile string // absolute
+	decode            Decoder
 
 	mu   sync.Mutex
 	last *tls.Certificate // the last usable one
 }
 
-func loadKeyPair(certFile, keyFile string) (*keyPair, error) {
+func loadKeyPair(certFile, keyFile string, decode Decoder) (*keyPair, error) {
 	if certFile == "" || keyFile == "" {
 		return nil, errors.New("give both or neither")
 	}
@@ -28,18 +29,15 @@ func loadKeyPair(certFile, keyFile string) (*keyPair, error) {
 	if err := cmp.Or(certErr, keyErr); err != nil {
 		return nil, err
 	}
-	first, err := parseKeyPair(cert, key)
+	cert, key = []byte(decode(cert)), []byte(decode(key))
+	first, err := tls.X509KeyPair(cert, key)
 	if err != nil && certFile != keyFile { // one file for both is of either kind
 		err = cmp.Or(parse.CertificateFile.Mismatch(certFile, cert), err)
 	}
 	if err != nil {
 		return nil, cmp.Or(parse.KeyFile.Mismatch(keyFile, key), err)
 	}
-	return &keyPair{certFile: absolutePath(certFile), keyFile: absolutePath(keyFile), last: &first}, nil
-}
-
-func parseKeyPair(cert, key []byte) (tls.Certificate, error) {
-	return tls.X509KeyPair([]byte(parse.Text(cert)), []byte(parse.Text(key)))
+	return &keyPair{certFile: absolutePath(certFile), keyFile: absolutePath(keyFile), decode: decode, last: &first}, nil
 }
 
 // forHandshake is a tls.Config's GetClientCertificate. As crypto/tls does with a fixed certificate,
@@ -59,10 +57,10 @@ func (p *keyPair) reload() *tls.Certificate {
 	defer p.mu.Unlock()
 	cert, certErr := parse.ReadFile(p.certFile, maxSecretFileBytes)
 	key, keyErr := parse.ReadFile(p.keyFile, maxSecretFileBytes)
-	if certErr != nil || keyErr != nil || endsInsideBlock(parse.Text(cert)) {
+	if certErr != nil || keyErr != nil || endsInsideBlock(p.decode(cert)) {
 		return p.last
 	}
-	if renewed, err := parseKeyPair(cert, key); err == nil {
+	if renewed, err := tls.X509KeyPair([]byte(p.decode(cert)), []byte(p.decode(key))); err == nil {
 		p.last = &renewed
 	}
 	return p.last

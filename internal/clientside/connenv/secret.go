@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 
 	"holdfast/internal/base/parse"
@@ -14,7 +15,7 @@ const maxSecretFileBytes = 1 << 20
 
 // Token returns a function that gives the current auth token, or "" if none is configured: see
 // TokenFile.
-func Token(getenv Getenv) (func() string, error) {
+func Token(getenv Getenv, decode Decoder) (func() string, error) {
 	file, literal := getenv(AuthTokenFile), getenv(AuthToken)
 	if file == "" {
 		return func() string { return literal }, nil
@@ -22,7 +23,7 @@ func Token(getenv Getenv) (func() string, error) {
 	if literal != "" {
 		return nil, fmt.Errorf("%s and %s are both set: unset one", AuthToken, AuthTokenFile)
 	}
-	token, err := TokenFile(file)
+	token, err := TokenFile(file, decode)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", AuthTokenFile, err)
 	}
@@ -30,12 +31,16 @@ func Token(getenv Getenv) (func() string, error) {
 }
 
 // TokenFile reads the auth token in a file, and returns a function that reads it again: see Reloading.
-func TokenFile(file string) (func() string, error) {
+func TokenFile(file string, decode Decoder) (func() string, error) {
 	token, err := Reloading(file, func(content []byte) (string, error) {
-		if token := parse.Secret(content); token != "" {
-			return token, nil
+		token := parse.Trim(decode(content))
+		if token == "" {
+			return "", fmt.Errorf("%s is empty", file)
 		}
-		return "", fmt.Errorf("%s is empty", file)
+		if strings.ContainsAny(token, "\x00\ufffd") { // U+FFFD also matches invalid UTF-8
+			return "", fmt.Errorf("%s holds no usable auth token: save the file as UTF-8", file)
+		}
+		return token, nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read auth token: %w", err)

@@ -16,7 +16,7 @@ func TestTokenFileIsReadAgain(t *testing.T) {
 	}
 	write("old\n")
 	t.Chdir(filepath.Dir(file))
-	token, err := TokenFile("token")
+	token, err := TokenFile("token", UTF8)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,6 +28,7 @@ func TestTokenFileIsReadAgain(t *testing.T) {
 		{"in another directory", func() { t.Chdir(t.TempDir()) }, "old"},
 		{"rotated", func() { write("\ufeffnew\r\n") }, "new"},
 		{"truncated", func() { write("") }, "new"},
+		{"saved as UTF-16", func() { write("\xff\xfen\x00") }, "new"},
 		{"removed", func() { os.Remove(file) }, "new"},
 		{"restored", func() { write("newer") }, "newer"},
 	} {
@@ -37,8 +38,25 @@ func TestTokenFileIsReadAgain(t *testing.T) {
 	}
 }
 
+func TestTokenFileInAnotherEncodingIsRefused(t *testing.T) {
+	for name, content := range map[string]string{
+		"UTF-16":                           "\xff\xfes\x003\x00",
+		"UTF-16 without a byte order mark": "s\x003\x00",
+		"Latin-1":                          "s3cr\xe9t",
+	} {
+		file := filepath.Join(t.TempDir(), "token")
+		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		want := "read auth token: " + file + " holds no usable auth token: save the file as UTF-8"
+		if _, err := TokenFile(file, UTF8); err == nil || err.Error() != want {
+			t.Errorf("%s: got %v, want %s", name, err, want)
+		}
+	}
+}
+
 func TestKeyInPlaceOfItsPathIsNotPrinted(t *testing.T) {
-	_, err := TLSFlags{Cert: "c.pem", Key: "-----BEGIN PRIVATE KEY-----\ns3cret"}.Config(func(string) string { return "" })
+	_, err := TLSFlags{Cert: "c.pem", Key: "-----BEGIN PRIVATE KEY-----\ns3cret"}.Config(func(string) string { return "" }, UTF8)
 	if err == nil || !strings.Contains(err.Error(), "--tls-key: PEM text") || strings.Contains(err.Error(), "s3cret") {
 		t.Errorf("got %v", err)
 	}

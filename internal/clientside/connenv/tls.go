@@ -19,7 +19,7 @@ type TLSFlags struct {
 
 // Config returns the TLS configuration, or nil for plain TCP. An error names the flag or variable
 // that caused it. The client certificate and its key are read again for each handshake.
-func (f TLSFlags) Config(getenv Getenv) (*tls.Config, error) {
+func (f TLSFlags) Config(getenv Getenv, decode Decoder) (*tls.Config, error) {
 	if value := getenv(TLSOn); value != "" {
 		on, err := parse.Bool(value)
 		if err != nil {
@@ -48,13 +48,13 @@ func (f TLSFlags) Config(getenv Getenv) (*tls.Config, error) {
 
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: f.ServerName}
 	var err error
-	if config.RootCAs, err = loadCAs(f.CA); err != nil {
+	if config.RootCAs, err = loadCAs(f.CA, decode); err != nil {
 		return nil, fmt.Errorf("%s: %w", caSource, err)
 	}
 	if f.Cert == "" && f.Key == "" {
 		return config, nil
 	}
-	pair, err := loadKeyPair(f.Cert, f.Key)
+	pair, err := loadKeyPair(f.Cert, f.Key, decode)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", pairSource, err)
 	}
@@ -64,16 +64,17 @@ func (f TLSFlags) Config(getenv Getenv) (*tls.Config, error) {
 
 // loadCAs reads the CA certificates in file. If file is "", it returns nil, which means the
 // system's CAs.
-func loadCAs(file string) (*x509.CertPool, error) {
+func loadCAs(file string, decode Decoder) (*x509.CertPool, error) {
 	if file == "" {
 		return nil, nil
 	}
-	pem, err := os.ReadFile(file)
+	content, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
+	pem := []byte(decode(content))
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM([]byte(parse.Text(pem))) {
+	if !pool.AppendCertsFromPEM(pem) {
 		return nil, cmp.Or(parse.CertificateFile.Mismatch(file, pem), fmt.Errorf("%s holds no PEM certificate", file))
 	}
 	return pool, nil
