@@ -30,7 +30,7 @@ join() {
     sleep 0.3 # it has begun to measure
     began=${EPOCHREALTIME/./}
     member 2 1 "$port" HOLDFAST_LOG_LEVEL=info 2>"$work/standby"
-    timeout 60 grep -qm1 'role=standby.*in step' <(tail -fn +1 "$work/standby")
+    timeout 60 grep -qm1 'role=standby.*finished joining' <(tail -fn +1 "$work/standby")
     took=$((${EPOCHREALTIME/./} - began))
     kill "$load"
     wait "$load" || true # it was interrupted

@@ -21,7 +21,7 @@ func TestUnlistedNodeIsNotPromoted(t *testing.T) {
 	p.addPeer(2, Heartbeat{Role: Joining, Active: Nobody})
 	p.refuseAsUnlisted(0)
 	p.advance(time.Minute)
-	p.expect("!BecomeActive", "Fact:barred")
+	p.expect("!BecomeActive", "Fact:ineligible for promotion")
 	if got := p.machine.IneligibleReason(); !strings.Contains(got, "HOLDFAST_PEERS of n0") {
 		t.Errorf("the reason is %q", got)
 	}
@@ -40,7 +40,7 @@ func TestUnlistedNodeThatRefusesThePeerIsNotPromoted(t *testing.T) {
 	old.Rank, old.Names = 0, []string{"n2"}
 	p.connect(old)
 	p.advance(time.Minute)
-	p.expect("!BecomeActive", "Fact:barred")
+	p.expect("!BecomeActive", "Fact:ineligible for promotion")
 }
 
 // For a standby it is enough to stop the node that has the wrong list.

@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"holdfast/internal/base/explain"
 	"holdfast/internal/node/feed"
 )
 
@@ -85,7 +84,7 @@ func newEvent(n *feed.Notice) Event {
 	}
 	switch {
 	case n.Type == feed.Role:
-		e.Text = "became " + n.Role + ": " + explain.Phrase(n.Text)
+		e.Text = "became " + n.Role + ": " + n.Text
 	case n.Weight > 1:
 		e.Text += " " + pluralize(int(n.Weight), "slot")
 	case n.Type == feed.Operator:
@@ -93,7 +92,7 @@ func newEvent(n *feed.Notice) Event {
 	case m.text != "" && n.Text != "":
 		e.Text += ": " + n.Text
 	case n.Text != "":
-		e.Text = explain.Phrase(n.Text)
+		e.Text = n.Text
 	}
 	if n.Node != "" {
 		e.Text = n.Node + ": " + e.Text

@@ -77,7 +77,7 @@ func TestGolden(t *testing.T) {
 		"chart":       chartView(overviewCharts([]node.Sample{{At: testNow, Role: node.Standby}, {At: testNow.Add(time.Second), Role: node.Active, Grants: 3}}, true)[0]),
 		"empty-chart": chartView(overviewCharts(nil, true)[0]),
 		"nodes": nodesTable(nodeRows([]node.Member{
-			{Rank: 0, Name: "n1", Self: true, Alive: true, Role: node.Active, Synced: true, Epoch: 8, Seq: 1200, Since: testNow.Add(-time.Hour), Reason: "hand-off, take-back"},
+			{Rank: 0, Name: "n1", Self: true, Alive: true, Role: node.Active, Synced: true, Epoch: 8, Seq: 1200, Since: testNow.Add(-time.Hour), Reason: "failback"},
 			{Rank: 1, Name: "n2", Refused: "another secret", HTTP: []string{"http://10.0.0.2:7621"}},
 		}, nil, node.ActiveNode{}, testNow, false)),
 		"raft-nodes": nodesTable(nodeRows([]node.Member{

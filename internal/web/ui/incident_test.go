@@ -72,7 +72,7 @@ func TestNodeRowsDoNotContradictThemselves(t *testing.T) {
 	s := newFixture(t, func(c *web.Config) {
 		c.UI.Members = func() []node.Member {
 			return []node.Member{
-				{Name: "n1", Self: true, Alive: true, Role: node.Standby, Reason: "in step"},
+				{Name: "n1", Self: true, Alive: true, Role: node.Standby, Reason: "finished joining"},
 				{Name: "n2", Alive: true, Role: node.Active, Synced: true},
 			}
 		}

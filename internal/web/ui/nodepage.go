@@ -6,7 +6,6 @@ import (
 	"runtime"
 	"time"
 
-	"holdfast/internal/base/explain"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
 )
@@ -49,7 +48,7 @@ func nodeDetails(st *node.Status, f *layout) []labeledValue {
 		{"Version", orDefault(st.Version, "–")},
 		{"Go", runtime.Version() + " " + runtime.GOOS + "/" + runtime.GOARCH},
 		{"Started", newDisplayTime(st.Started).Full + ", " + formatAge(f.now, st.Started) + " ago"},
-		{"Role", st.Role.String() + " for " + formatAge(f.now, st.Since) + ": " + explain.Phrase(st.Reason)},
+		{"Role", st.Role.String() + " for " + formatAge(f.now, st.Since) + ": " + st.Reason},
 		{"Epoch", formatToken(st.Epoch)},
 		{"Cluster version", fmt.Sprint(st.ClusterVersion.InForce)},
 		{"Events in this epoch", formatInt(st.Seq)},

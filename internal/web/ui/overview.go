@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/internal/base/explain"
 	"holdfast/internal/base/membership"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
@@ -209,7 +208,7 @@ func newNodeRow(m *node.Member, now time.Time, frozen bool) nodeRow {
 	row := nodeRow{
 		Rank: formatInt(m.Rank + 1), Name: m.Name, Self: m.Self, Role: roleBadge(m.Role, frozen), Version: orDefault(m.Version, "–"),
 		Since: formatAge(now, m.Since), SinceAt: newDisplayTime(m.Since), Lag: "–",
-		Synced: m.Synced, Reason: orDefault(explain.Phrase(m.Reason), "–"), Refused: m.Refused,
+		Synced: m.Synced, Reason: orDefault(m.Reason, "–"), Refused: m.Refused,
 		Disk: orDefault(string(m.Disk), "unknown"), SlowDisk: m.Disk == node.DiskSlow,
 	}
 	if !m.Alive {

@@ -18,7 +18,7 @@ func TestStatusOutput(t *testing.T) {
 	}
 	nodes := []httpapi.Member{
 		{Rank: 0, Name: "n1", Addresses: addresses(1), Epoch: 484182754093040, Seq: 12},
-		{Rank: 1, Name: "n2", Self: true, Alive: true, Role: "active", Synced: true, Addresses: addresses(2), Epoch: 484183098613328, Seq: 345, Since: new(time.Now().Add(-90 * time.Minute)), Reason: "loss of the active"},
+		{Rank: 1, Name: "n2", Self: true, Alive: true, Role: "active", Synced: true, Addresses: addresses(2), Epoch: 484183098613328, Seq: 345, Since: new(time.Now().Add(-90 * time.Minute)), Reason: "failover"},
 		{Rank: 2, Name: "n3", Alive: true, Role: "joining", Addresses: addresses(3), Epoch: 484183098613328, Seq: 300, Lag: 0.25},
 	}
 	best := &httpapi.NodeView{Name: "n2", Role: "active", View: httpapi.Cluster{Nodes: nodes}}

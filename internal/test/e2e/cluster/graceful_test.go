@@ -163,7 +163,7 @@ func TestStopWhileTheSuccessorDies(t *testing.T) {
 	for name, die := range map[string]func(n1, n2 *node){
 		"at once": func(_, n2 *node) { n2.kill() },
 		"as it begins": func(n1, n2 *node) {
-			n1.proc.Log.AwaitLine(n1.t, "the start of the switchover", 0, func(l harness.Line) bool { return l.Field("event") == "hand-off begins" })
+			n1.proc.Log.AwaitLine(n1.t, "the start of the switchover", 0, func(l harness.Line) bool { return l.Field("event") == "switchover started" })
 			n2.kill()
 		},
 		"when it serves": func(_, n2 *node) {

@@ -38,7 +38,7 @@ func TestWrongPeerAddress(t *testing.T) {
 			peer.awaitRole("active")
 			n.setEnv("HOLDFAST_PEERS", fmt.Sprintf("n1=%s,n2=%s", n.url(), c.url(peer)))
 			n.start()
-			decided := n.proc.Log.AwaitLine(t, "its decision", 0, func(l harness.Line) bool { return isRoleChange(l) || l.Field("event") == "barred" })
+			decided := n.proc.Log.AwaitLine(t, "its decision", 0, func(l harness.Line) bool { return isRoleChange(l) || l.Field("event") == "ineligible for promotion" })
 			if decided.Field("role") == "active" {
 				t.Fatalf("n1 serves beside n2: %s", decided.Text)
 			}

@@ -64,13 +64,13 @@ func TestPeerListOrderMismatch(t *testing.T) {
 	}
 	n2.awaitRole("active") // n2 and n3 have the same list
 	n3.awaitRole("standby")
-	n1.proc.Log.AwaitLine(t, "that it is ineligible for promotion", 0, func(l harness.Line) bool { return l.Field("event") == "barred" })
+	n1.proc.Log.AwaitLine(t, "that it is ineligible for promotion", 0, func(l harness.Line) bool { return l.Field("event") == "ineligible for promotion" })
 	if got := n1.state().Role; got != "joining" {
 		t.Errorf("n1, which two refuse, is %s", got)
 	}
 	marks := logMarks(s.nodes)
 	n2.kill()
-	n3.proc.Log.AwaitLine(t, "that it is ineligible for promotion", 0, func(l harness.Line) bool { return l.Field("event") == "barred" })
+	n3.proc.Log.AwaitLine(t, "that it is ineligible for promotion", 0, func(l harness.Line) bool { return l.Field("event") == "ineligible for promotion" })
 	expectUndisturbed(t, []*node{n1, n3}, []int{marks[0], marks[2]})
 }
 
@@ -201,7 +201,7 @@ func TestNodeWithWrongSecretStaysInactive(t *testing.T) {
 	}
 	s.nodes[0].awaitRole("active")
 	s.nodes[1].awaitRole("standby")
-	decided := stranger.proc.Log.AwaitLine(t, "its decision", 0, func(l harness.Line) bool { return isRoleChange(l) || l.Field("event") == "barred" })
+	decided := stranger.proc.Log.AwaitLine(t, "its decision", 0, func(l harness.Line) bool { return isRoleChange(l) || l.Field("event") == "ineligible for promotion" })
 	if decided.Field("role") == "active" {
 		t.Errorf("n3, which both others refuse, serves: %s", decided.Text)
 	}

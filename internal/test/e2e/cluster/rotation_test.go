@@ -112,7 +112,7 @@ func testCompleteRotation(t *testing.T, r *rotationCluster) {
 			n.proc.Log.AwaitLine(t, "a new link", marks[n], func(l harness.Line) bool { return l.Field("event") == "link-up" && l.Field("peer") == peer.name })
 		}
 		for _, bad := range n.proc.Log.LinesSince(marks[n], func(l harness.Line) bool {
-			return isRoleChange(l) || l.Field("event") == "peer down" || l.Field("event") == "acknowledging alone" || l.Field("event") == "retired secret" || strings.Contains(l.Field("event"), "refused")
+			return isRoleChange(l) || l.Field("event") == "peer down" || l.Field("event") == "responding without a standby" || l.Field("event") == "retired secret" || strings.Contains(l.Field("event"), "refused")
 		}) {
 			t.Errorf("%s logged %s", n.name, bad.Text)
 		}
