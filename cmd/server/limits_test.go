@@ -94,7 +94,7 @@ func TestEveryLimit(t *testing.T) {
 	testenv.Set(t)
 	var all []string
 	for _, s := range config.Load(config.Sources{}).WebConfig().UI.Settings {
-		if s.Name == "HOLDFAST_MAX_CLUSTER_VERSION" { // not a limit on clients; internal/test/e2e/compat tests it
+		if s.Name == "HOLDFAST_MAX_CLUSTER_VERSION" { // not a limit on clients
 			continue
 		}
 		if strings.HasPrefix(s.Name, "HOLDFAST_MAX_") || strings.HasSuffix(s.Name, "_LIMIT") {

@@ -16,7 +16,7 @@ func (t *Table) Sum() uint64 {
 }
 
 // keyAndModeBits packs the key's prefix and length and the claim's limit, weight and mode for the
-// checksum. A weight of 1 adds nothing, so that older nodes compute the same sum.
+// checksum. A weight of 1 adds nothing, as in the checksums of stored data.
 func (e *keyEntry) keyAndModeBits(c *claim, p permit) uint64 {
 	return binary.LittleEndian.Uint64(e.inlineKey[:]) ^ uint64(e.keyLen)<<44 ^ uint64(p.limit)<<24 ^ uint64(p.extra)<<16 ^ uint64(c.flags&Shared)<<56
 }

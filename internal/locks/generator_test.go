@@ -44,7 +44,8 @@ func (r *recentValues[T]) sample(pick func(int) int) (v T, ok bool) {
 }
 
 func newGenerator(p *profile, pick func(int) int, seen *coverage) *generator {
-	d := &generator{harness: newHarness(p.cfg, seen), profile: p, pick: pick, attached: make([]Session, p.numSessions)}
+	const stored = MinVersion - 1 // so that the version rises in each run
+	d := &generator{harness: newHarness(p.cfg, stored, seen), profile: p, pick: pick, attached: make([]Session, p.numSessions)}
 	for i := range p.numKeys {
 		d.keyNames = append(d.keyNames, keyName(i))
 	}
@@ -135,8 +136,8 @@ func (gen *generator) step() error {
 	case 5, 6:
 		return gen.merge(gen.randomRemoteState())
 	}
-	if gen.profile.upgradeEvery > 0 && gen.model.version < MaxVersion && gen.pick(gen.profile.upgradeEvery) == 0 {
-		return gen.raiseVersion(MaxVersion - Version(gen.pick(2)))
+	if gen.model.version < MaxVersion && gen.pick(gen.profile.restartEvery) == 0 {
+		return gen.raiseVersion(MaxVersion)
 	}
 	if gen.pick(100) == 0 {
 		return gen.trimTombstones(uint64(gen.pick(10)))

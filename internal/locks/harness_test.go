@@ -30,10 +30,13 @@ type harness struct {
 	onEffects        func(fx *Effects) // if set, receives each step's effects
 }
 
-func newHarness(cfg Config, seen *coverage) *harness {
+func newHarness(cfg Config, v Version, seen *coverage) *harness {
 	h := &harness{table: New(cfg), model: newModel(cfg), coverage: seen, compareAllEvery: 1, now: 1}
 	h.fx.Recorder, h.model.nextKeysToActivate = &h.fx, h.nextKeysToActivate
 	h.follower.reset(cfg, 7*time.Second)
+	h.table.RaiseVersion(h.now, v, new(Effects))
+	h.follower.table.RaiseVersion(h.now, v, new(Effects))
+	h.model.version = v
 	h.table.Activate(h.now, 0, &h.fx)
 	h.model.beginEpoch(h.now)
 	return h

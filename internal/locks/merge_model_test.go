@@ -10,7 +10,7 @@ import (
 // A snapshot is taken in chunks, so it can show a grant together with its tombstone. The grant
 // counts as released, and the attempt that got it must not come back as a waiter.
 func TestMergeOfAReleasedGrantThatIsStillInTheSnapshot(t *testing.T) {
-	h := newHarness(baseProfile().cfg, &coverage{})
+	h := newHarness(baseProfile().cfg, MaxVersion, &coverage{})
 	key, ticket := []byte("k"), Ticket{1}
 	for _, c := range []Command{
 		{Op: OpAttach, Session: 1, Origin: testOrigins[0]},

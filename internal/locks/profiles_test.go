@@ -31,8 +31,7 @@ type profile struct {
 	detachPercent    int   // of steps
 	advancePercent   int   // of steps that call Advance
 	advanceLimits    []int // values for the limit argument of Advance
-	restartEvery     int   // mean steps between follower restarts, and likewise promotions, step-downs and merges
-	upgradeEvery     int   // mean steps until the cluster version rises; 0 = never
+	restartEvery     int   // mean steps between follower restarts, and likewise promotions, step-downs, merges and upgrades
 }
 
 const ms = time.Millisecond
@@ -51,7 +50,7 @@ func baseProfile() profile {
 		slots:         []uint16{0, 0, 0, 1, 1, 1, 2, 3},
 		sharedPercent: 30, tryPercent: 10, retryPercent: 30, boundPercent: 25, contendedPercent: 30, ticketPercent: 60, invalidPercent: 2,
 		detachPercent: 4, advancePercent: 10, advanceLimits: []int{0, 0, 1, 2, 5}, restartEvery: 3000,
-		resizePercent: 10, weightPercent: 25, upgradeEvery: 100,
+		resizePercent: 10, weightPercent: 25,
 	}
 }
 
@@ -107,14 +106,11 @@ var profiles = []profile{
 	}),
 	newProfile("weights", func(p *profile) {
 		p.numKeys, p.slots, p.sharedPercent, p.resizePercent, p.weightPercent = 2, []uint16{3, 5, 8, 8, 8, 8}, 3, 70, 60
-		p.numTickets, p.ticketPercent, p.restartEvery, p.upgradeEvery = 200, 85, 40, 20
+		p.numTickets, p.ticketPercent, p.restartEvery = 200, 85, 40
 	}),
 	newProfile("large weights", func(p *profile) {
 		p.numKeys, p.slots, p.sharedPercent, p.resizePercent, p.weightPercent = 1, []uint16{300, 700}, 0, 90, 60
-		p.restartEvery, p.upgradeEvery = 100, 20
-	}),
-	newProfile("cluster version 0", func(p *profile) {
-		p.numKeys, p.slots, p.upgradeEvery, p.restartEvery = 4, []uint16{0, 2, 3, 3}, 0, 40
+		p.restartEvery = 100
 	}),
 	newProfile("shared", func(p *profile) {
 		p.numKeys, p.sharedPercent, p.slots = 2, 75, []uint16{0, 1}

@@ -128,8 +128,6 @@ func (s *scenario) runLine(words []string) error {
 		s.merging = true
 		defer func() { s.merging, s.remoteEvents = false, nil }()
 		return s.merge(s.remoteEvents)
-	case "upgrade":
-		return s.raiseVersion(MaxVersion)
 	case "trim":
 		return s.trimTombstones(a.numbers["keep"])
 	case "ended":
@@ -165,7 +163,7 @@ func (s *scenario) startTable(a stepArgs) error {
 	s.cfg.KeepInheritedBound = a.flags["keep-inherited-bound"]
 	s.cfg.OwnerOnly = a.flags["owner-only"]
 	s.rawTokens = a.flags["raw-tokens"]
-	s.harness = newHarness(s.cfg, &coverage{})
+	s.harness = newHarness(s.cfg, MaxVersion, &coverage{})
 	if s.rawTokens {
 		s.onEffects = s.printEffects
 	}

@@ -6,7 +6,7 @@ import (
 	"holdfast/internal/replica"
 )
 
-// SetVersion reports the cluster version of the table.
+// SetVersion reports the cluster version that peers must support.
 func (e *Engine) SetVersion(v replica.ClusterVersion) { e.mesh.SetVersion(v) }
 
 // AppendHoldouts appends the nodes that keep the cluster version from rising to v: the voters and

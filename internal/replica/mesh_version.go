@@ -14,7 +14,7 @@ type Holdout struct {
 	WasOlder   bool           // it is not Linked, and did not support the version when it was last seen
 }
 
-// SetVersion reports the version of the owner's state. It takes effect at the start of the next
+// SetVersion reports the version that peers must support. It takes effect at the start of the next
 // step, which closes the links to outdated peers before anything is sent to them.
 func (m *peerMesh) SetVersion(v ClusterVersion) { m.version = v }
 

@@ -152,5 +152,8 @@ func (s *setting) parseBound(text string) int64 {
 // form.
 func (s *setting) allowedValues() string {
 	tag := s.field.Tag
+	if low, high, isRange := strings.Cut(tag.Get("range"), ".."); isRange && low == high {
+		return low
+	}
 	return strings.Replace(tag.Get("range"), "..", " to ", 1) + tag.Get("oneof") + tag.Get("form")
 }

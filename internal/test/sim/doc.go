@@ -15,8 +15,8 @@
 //  8. A grant keeps its value, limit and slots on every node. The holders of a key have different
 //     slots, and their weights exceed no holder's limit: on one node always, and among clients if nothing may be
 //     lost. The end of a final extension counts as a release.
-//  9. The cluster version rises once every member has been upgraded, and not before. Until then no
-//     event has a new field, and afterwards no old node receives events.
+//  9. The cluster version rises once every member has been upgraded, and not before. Afterwards no
+//     old node receives events.
 //
 // A run is a function of its seed. A failing run is shrunk by omitting faults while it still fails,
 // and is then printed. Messages call the nodes n0, n1, … in order of priority, the clients c0, c1, …

@@ -108,6 +108,7 @@ func TestMergeRaisesTheVersion(t *testing.T) {
 func (s *simulation) returnAfterRollback() {
 	w := s.world
 	w.usesJournal, w.keepsTokenMark = true, true
+	w.removeVersionFloor()
 	active, old, returning := w.nodes[0], w.nodes[1], w.nodes[2]
 	for _, p := range w.nodes {
 		p.start()

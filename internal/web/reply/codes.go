@@ -84,7 +84,7 @@ var Kinds = map[string]Kind{
 		"The node is still running, fewer than three voters would remain, or the cluster is not in Raft mode.",
 		"Stop the node first, and add another if only three voters are left."},
 	UpgradeNeeded: {http.StatusConflict, "Cluster upgrade needed",
-		"A value, a resize or a weight needs a cluster version that not every node supports yet. Nothing was changed.",
+		"The request needs a cluster version that not every node supports yet. Nothing was changed.",
 		"Upgrade or start the nodes that the detail names, and remove HOLDFAST_MAX_CLUSTER_VERSION from their settings."},
 	InProgress: {http.StatusConflict, "In progress",
 		"A switchover is already in progress, or the node has briefly paused for another reason.",

@@ -38,7 +38,6 @@ type semaphoreState struct {
 	held         [maxLimit]permit // sorted by token
 	count        int
 	highestToken uint64
-	upgraded     bool // cluster version 1 has been seen
 
 	// Each acquire without a response may hold one permit that is unknown to the clients.
 	lost, lowestLostLimit int
@@ -60,15 +59,13 @@ func (s semaphoreState) step(o semaphoreStep) (bool, semaphoreState) {
 		if !hasRoom || !matches && s.lost == 0 || o.token <= s.highestToken || !s.acceptsSlot(o.permit) {
 			return false, s
 		}
-		s.held[s.count], s.highestToken, s.upgraded = o.permit, o.token, o.slot != 0
+		s.held[s.count], s.highestToken = o.permit, o.token
 		s.count++
-		return s.upgraded || o.value == "" && !o.resize, s
+		return true, s
 	case "not-granted":
 		return matches && !hasRoom || s.lost > 0 && s.count+s.lost >= min(capacity, o.limit, s.lowestLostLimit), s
 	case "mode-mismatch":
 		return !o.resize && (s.lost > 0 || !matches), s
-	case "upgrade-needed":
-		return !s.upgraded && (o.value != "" || o.resize), s
 	case "released":
 		i := slices.IndexFunc(held, func(p permit) bool { return p.token == o.token })
 		if i >= 0 {
@@ -86,7 +83,7 @@ func (s semaphoreState) acceptsSlot(p permit) bool {
 		return slices.ContainsFunc(s.held[:s.count], func(h permit) bool { return h.slot == slot })
 	}
 	if p.slot == 0 {
-		return !s.upgraded
+		return false
 	}
 	skipped := 0
 	for lower := 1; lower < p.slot; lower++ {
@@ -180,7 +177,7 @@ func TestSemaphoreModel(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	grant := func(token uint64, limit, slot int, value string) semaphoreStep {
-		return semaphoreStep{status: "granted", permit: permit{token, limit, slot, value}, resize: slot != 0}
+		return semaphoreStep{status: "granted", permit: permit{token, limit, slot, value}, resize: true}
 	}
 	refusal := func(status string, limit int, resize bool) semaphoreStep {
 		return semaphoreStep{status: status, permit: permit{limit: limit}, resize: resize}
@@ -190,7 +187,6 @@ func TestSemaphoreModel(t *testing.T) {
 	for want, histories := range map[porcupine.CheckResult]map[string][]semaphoreStep{
 		porcupine.Ok: {
 			"growing":       {grant(1, 2, 1, "a"), grant(2, 4, 2, ""), refusal("not-granted", 4, true), refusal("mode-mismatch", 4, false), release, grant(3, 4, 1, ""), grant(4, 4, 3, "")},
-			"upgrade":       {grant(1, 2, 0, ""), refusal("upgrade-needed", 2, true), grant(2, 2, 1, "b"), read(permit{token: 1}, permit{2, 0, 1, "b"})},
 			"unknown grant": {lost, grant(2, 2, 2, ""), refusal("not-granted", 2, true), read(permit{1, 0, 1, ""}, permit{2, 0, 2, ""})},
 		},
 		porcupine.Illegal: {
@@ -202,8 +198,7 @@ func TestSemaphoreModel(t *testing.T) {
 			"changed slot":                          {lost, grant(1, 2, 1, ""), read(permit{1, 0, 2, ""})},
 			"stale read":                            {lost, grant(1, 2, 1, ""), release, read(permit{1, 0, 1, ""})},
 			"invented holder":                       {read(permit{1, 0, 1, ""})},
-			"version falls":                         {grant(1, 2, 1, ""), refusal("upgrade-needed", 2, true)},
-			"value before upgrade":                  {grant(1, 2, 0, "a")},
+			"no slot":                               {grant(1, 2, 0, "a")},
 			"refusal despite room":                  {refusal("not-granted", 2, false)},
 			"mismatch of a resize":                  {lost, refusal("mode-mismatch", 2, true)},
 			"one lost acquire, two unknown holders": {lost, read(permit{1, 0, 1, ""}, permit{2, 0, 2, ""})},

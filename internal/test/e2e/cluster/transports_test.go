@@ -11,7 +11,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/coder/websocket"
@@ -58,14 +57,6 @@ type lockResult struct {
 	token   uint64
 	slot    int // the number plus one; 0 = none
 	holders []permit
-}
-
-var upgradeNeeded = lockResult{status: "upgrade-needed"}
-
-// awaitsClusterVersion recognizes the refusal that takes the place of upgrade-needed while a node is not
-// connected. Its code is "unavailable", but the outcome is known, and stays the same until that node is back.
-func awaitsClusterVersion(message string) bool {
-	return strings.Contains(message, "takes effect once all nodes are connected")
 }
 
 // pushReceiver is a transport on which the server can push.
@@ -134,8 +125,6 @@ func (c nativeTransport) do(ctx context.Context, r lockRequest) (lockResult, err
 	switch {
 	case err != nil:
 		return lockResult{}, err
-	case reply.Code == wire.CodeUpgradeNeeded || awaitsClusterVersion(string(reply.Message)):
-		return upgradeNeeded, nil
 	case reply.Status == wire.StatusMoved || reply.Code == wire.CodeUnavailable:
 		return lockResult{}, fmt.Errorf("not served: %v", reply)
 	case reply.Code == wire.CodeMismatch:
@@ -256,9 +245,6 @@ func (c httpTransport) do(ctx context.Context, r lockRequest) (lockResult, error
 		}()
 	}
 	reply, err := c.call(ctx, path, r)
-	if awaitsClusterVersion(reply.Detail) {
-		return upgradeNeeded, nil
-	}
 	return reply.result(), err
 }
 
@@ -285,8 +271,6 @@ func (c *webSocketTransport) do(ctx context.Context, r lockRequest) (lockResult,
 	for err == nil {
 		var m jsonReply
 		switch err = wsjson.Read(ctx, c.ws, &m); {
-		case m.ID == r.ID && awaitsClusterVersion(m.Detail):
-			return upgradeNeeded, nil
 		case m.Push == "moved" || m.Code == "no-active" || m.Code == "unavailable":
 			err = fmt.Errorf("not served: %+v", m)
 		case m.ID == r.ID && m.Push == "":
