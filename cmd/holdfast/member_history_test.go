@@ -18,7 +18,7 @@ import (
 // copyingCluster is n0 (active) and n1 in priority mode, behind one address that forwards.
 type copyingCluster struct {
 	mu       sync.Mutex
-	states   []string // what n1 reports in turn; the last one stays. "" refuses the request, as 0.2.3 does
+	states   []string // what n1 reports in turn; the last one stays. "" refuses the request
 	polls    int
 	unsynced func(polls int) bool
 }
@@ -65,7 +65,7 @@ func TestCanStopWaitsForTheHistory(t *testing.T) {
 		"copied meanwhile":      {&copyingCluster{states: []string{pending, "", pending, complete}}, exitOK, 4, false},
 		"never copied":          {&copyingCluster{states: []string{pending}}, exitOK, -1, true},
 		"given up":              {&copyingCluster{states: []string{failed}}, exitOK, 1, true},
-		"older release":         {&copyingCluster{states: []string{""}}, exitOK, 1, false},
+		"request refused":       {&copyingCluster{states: []string{""}}, exitOK, 1, false},
 		"cannot stop anyway":    {&copyingCluster{states: []string{pending}, unsynced: func(int) bool { return true }}, exitProblemFound, 0, false},
 		"out of sync meanwhile": {&copyingCluster{states: []string{pending, failed}, unsynced: func(polls int) bool { return polls > 0 }}, exitProblemFound, 2, false},
 	} {

@@ -3,9 +3,9 @@
 groups:
   - name: holdfast-service
     rules:
-      # Where no node answers to Prometheus at all there is no role to count either. Older nodes lack holdfast_serving.
+      # Where no node answers to Prometheus at all there is no role to count either.
       - alert: HoldfastNoActive
-        expr: (sum by (job) (holdfast_serving or ignoring (role) holdfast_role{role="active"}) or 0 * sum by (job) (up{job=~"holdfast.*"})) == 0
+        expr: (sum by (job) (holdfast_serving) or 0 * sum by (job) (up{job=~"holdfast.*"})) == 0
         for: 30s
         labels:
           severity: critical
@@ -13,7 +13,7 @@ groups:
           summary: No node of {{ $labels.job }} is active, so no lock can be taken or released.
 
       - alert: HoldfastTwoActives
-        expr: sum by (job) (holdfast_serving or ignoring (role) holdfast_role{role="active"}) > 1
+        expr: sum by (job) (holdfast_serving) > 1
         for: 30s
         labels:
           severity: critical
@@ -64,11 +64,8 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} does not answer: the cluster has one node less to fall back on.'
 
-      # Older nodes lack holdfast_ready.
       - alert: HoldfastNodeNotReady
-        expr: |
-          (holdfast_ready == 0 unless ignoring (role) holdfast_role{role="stopping"} == 1)
-            or ignoring (role) holdfast_role{role="joining"} == 1
+        expr: holdfast_ready == 0 unless ignoring (role) holdfast_role{role="stopping"} == 1
         for: 1m
         labels:
           severity: warning

@@ -71,9 +71,9 @@ tests:
   - name: the active fails, and nobody takes over for a while
     interval: 15s
     input_series:
-      - series: holdfast_role{job="holdfast", instance="n1", role="active"}
+      - series: holdfast_serving{job="holdfast", instance="n1"}
         values: 1x4 stale
-      - series: holdfast_role{job="holdfast", instance="n2", role="active"}
+      - series: holdfast_serving{job="holdfast", instance="n2"}
         values: 0x15 1x10
       - series: up{job="holdfast", instance="n1"}
         values: 1x4 0x20
@@ -106,7 +106,7 @@ tests:
   - name: every node is down
     interval: 15s
     input_series:
-      - series: holdfast_role{job="holdfast", instance="n1", role="active"}
+      - series: holdfast_serving{job="holdfast", instance="n1"}
         values: 1x4 stale
       - series: up{job="holdfast", instance="n1"}
         values: 1x4 0x20
@@ -123,9 +123,9 @@ tests:
   - name: two nodes are active
     interval: 15s
     input_series:
-      - series: holdfast_role{job="holdfast", instance="n1", role="active"}
+      - series: holdfast_serving{job="holdfast", instance="n1"}
         values: 1x20
-      - series: holdfast_role{job="holdfast", instance="n2", role="active"}
+      - series: holdfast_serving{job="holdfast", instance="n2"}
         values: 0x4 1x16
       - series: holdfast_superseded_total{job="holdfast", instance="n1"}
         values: 0x12 3x8

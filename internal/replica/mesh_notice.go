@@ -15,7 +15,7 @@ type AuthDigest struct{ KeyID, Sum uint64 }
 func (m *peerMesh) SetNotice(n Notice) { m.notice = n }
 
 // authDiffers reports whether two nodes are known to admit different clients. That is unknown if one
-// is too old to say, or they share no cluster secret.
+// has not said, or they share no cluster secret.
 func authDiffers(ours, theirs []AuthDigest) bool {
 	for _, a := range ours {
 		for _, b := range theirs {

@@ -14,7 +14,7 @@ func TestAuthDigestsAreComparedUnderACommonSecret(t *testing.T) {
 		theirs  []AuthDigest
 		differs bool
 	}{
-		"older release":               {nil, false},
+		"nothing reported":            {nil, false},
 		"no common secret":            {[]AuthDigest{{3, 30}}, false},
 		"secrets in the other order":  {[]AuthDigest{{newSecret, 20}, {oldSecret, 10}}, false},
 		"other rules":                 {[]AuthDigest{{oldSecret, 11}}, true},

@@ -70,8 +70,7 @@ func (t *relayedTunnel) Close() error {
 }
 
 // nodeHeader names the node that a request about one node is meant for. Behind a round-robin proxy
-// a client has no other way to choose. It is a header because older nodes ignore unknown headers,
-// but reject unknown parameters.
+// a client has no other way to choose.
 const nodeHeader = "Holdfast-Node"
 
 // forwardToNamedNode is middleware that forwards a request to the peer in its nodeHeader, in mode

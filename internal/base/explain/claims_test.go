@@ -10,7 +10,7 @@ func TestNeed(t *testing.T) {
 		"":                                    {Capacity: 1, InUse: 1, Limit: 1},
 		"is a reader, and waits for a writer": {Shared: true, Capacity: 1, InUse: 1},
 		"is a writer, and needs the reader to release the key":                                          {Readers: 1, Capacity: 1},
-		"needs 1 slot, and 4 of 4 are in use: 1 slot must be released":                                  {Capacity: 4, InUse: 4}, // from an older node
+		"needs 1 slot, and 4 of 4 are in use: 1 slot must be released":                                  {Capacity: 4, InUse: 4},
 		"needs 1 slot, and 2 of 2 are in use: 1 slot must be released":                                  {Capacity: 2, InUse: 2, Limit: 8},
 		"needs 1 slot under its own limit of 2, and 3 are in use: 2 slots must be released":             {Capacity: 4, InUse: 3, Limit: 2},
 		"needs 1 slot under its own limit of 1, and 3 are in use: all must be released":                 {Capacity: 4, InUse: 3, Limit: 1},

@@ -54,7 +54,7 @@
 // Before a node forwards requests to an address that neither DNS nor its own dial of the link vouches
 // for, it asks whether the process there has the link: GET /internal/v1/replica with the header
 // Holdfast-Link, base64 of the first half of SHA-256(bytes of 1 | bytes of 2). That process responds
-// 204 with the second half in the same header. Any other, and an older node, responds 401.
+// 204 with the second half in the same header. Any other responds 401.
 //
 // # Messages
 //

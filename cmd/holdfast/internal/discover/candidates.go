@@ -15,7 +15,7 @@ func httpCandidates(scheme, host, port string, reported []string) []*url.URL {
 	if len(reported) == 0 {
 		return nil
 	}
-	portMapped := false // older nodes do not report their native listener
+	portMapped := false
 	listener, basePath, _ := strings.Cut(reported[0], "/")
 	var sameHost, otherHosts []*url.URL
 	for _, text := range reported[1:] {

@@ -29,7 +29,7 @@ func (c *Client) listsUnconfigured(view *Cluster) bool {
 }
 
 // fetchClusterID returns the cluster ID of the node at base, which is empty if it is standalone or
-// still starting. An older node, or an ingress in front of it, may not state one.
+// still starting. An ingress in front of it may hide the route that states it.
 func (c *Client) fetchClusterID(ctx context.Context, base url.URL) (id string, stated bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
 	defer cancel()

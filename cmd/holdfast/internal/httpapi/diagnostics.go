@@ -21,7 +21,7 @@ type Record struct {
 	Outcome string    `json:"outcome"`
 	Weight  int       `json:"weight"`
 
-	SlotNumbers []int `json:"slot_numbers"` // only on request
+	SlotNumbers []int `json:"slot_numbers"`
 }
 
 // Owner is the response of GET /v1/owner.

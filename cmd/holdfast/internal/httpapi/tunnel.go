@@ -146,7 +146,7 @@ func (cfg Config) openTunnel(ctx context.Context, base url.URL) (net.Conn, error
 	}
 	problem.From = ""
 	if problem.Code == "not-found" && problem.Setting == "" {
-		problem.Detail = "there is no /v1/native here: check the base path, or upgrade the nodes"
+		problem.Detail = "there is no /v1/native here: check the base path"
 	}
 	return nil, problem
 }

@@ -96,9 +96,9 @@ type Member struct {
 	Version       string `json:"version,omitempty"` // empty if unknown
 	Disk          string `json:"disk,omitempty"`    // "ok" or "slow"; empty if unknown
 
-	JournalFailing bool     `json:"journal_failing,omitempty"` // only on request
-	AuthDiffers    bool     `json:"auth_differs,omitempty"`    // from the node whose view this is; only on request
-	CutOff         []string `json:"cut_off,omitempty"`         // the third nodes that a peer does not reach; only on request
+	JournalFailing bool     `json:"journal_failing,omitempty"`
+	AuthDiffers    bool     `json:"auth_differs,omitempty"` // from the node whose view this is
+	CutOff         []string `json:"cut_off,omitempty"`      // the third nodes that a peer does not reach
 }
 
 // Node holds the fields of GET /v1/node that the CLI uses.
@@ -112,8 +112,8 @@ type Node struct {
 	Sessions int               `json:"sessions"`
 	Replies  map[string]uint64 `json:"replies"` // totals since the node started, by outcome
 
-	CertificateWarning string `json:"certificate_warning"` // only on request
-	HistoryCopy        string `json:"history_copy"`        // only on request
+	CertificateWarning string `json:"certificate_warning"`
+	HistoryCopy        string `json:"history_copy"`
 }
 
 // Lock is the response of GET /v1/lock. Durations are in seconds.
@@ -128,9 +128,6 @@ type Lock struct {
 	Waiters      []Waiter `json:"waiters"`
 	WaitersTotal int      `json:"waiters_total"`
 }
-
-// InUse returns how many of the key's slots are taken.
-func (l *Lock) InUse() int { return max(l.SlotsUsed, l.HoldersTotal) }
 
 // Holder is a client that holds a key.
 type Holder struct {

@@ -17,7 +17,7 @@ func TestCauseOfAWait(t *testing.T) {
 	const (
 		held     = `"holders":[{"owner":"a","connected":true}],"holders_total":1`
 		read     = `"holders":[{"owner":"a","shared":true}],"holders_total":3,"waiters":[{"owner":"w"}]`
-		own      = `{"owner":"me","key":"job","blocker":"a","holder":{},`
+		own      = `{"owner":"me","key":"job","weight":1,"blocker":"a","holder":{},`
 		indirect = `{"depth":1,"owner":"a","key":"db","blocker":"b","holder":{},`
 		second   = own + `"position":2}`
 	)
@@ -33,7 +33,7 @@ func TestCauseOfAWait(t *testing.T) {
 		"root and cycle":   {lock: held, chain: second + "," + indirect + `"state":"root"},` + indirect + `"state":"cycle"}`, want: `by b; cycle: `},
 		"another key":      {lock: held, chain: second + `,{"key":"other"},` + indirect + `"state":"cycle"}`, want: `\); queue position 2$`},
 		"another mode":     {lock: held, chain: own + `"shared":true},` + second, want: `\); queue position 2$`},
-		"another weight":   {lock: held, chain: own + `"weight":2},` + second, want: `\); queue position 2$`},
+		"another weight":   {lock: held, chain: `{"owner":"me","key":"job","weight":2},` + second, want: `\); queue position 2$`},
 		"largest table":    {lock: read, node: `"held":5000,"waiters":5000`, chain: second, want: `and by 2 others; queue position 2$`},
 		"too large a scan": {lock: read, node: `"held":5000,"waiters":5001`, chain: second, want: `others; the first waiter, w, is a writer`},
 	} {

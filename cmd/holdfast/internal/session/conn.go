@@ -41,7 +41,7 @@ type Welcome struct {
 	Active       string // native address of the active node; empty if unknown
 	ActiveNode   string // name of the active node
 	Software     string
-	HTTP         []string // HTTP listener, advertised URLs, tcp:// listener and #instance ID; empty from older nodes
+	HTTP         []string // HTTP listener, advertised URLs, tcp:// listener and #instance ID
 	MaxKeyBytes  int
 	DefaultLease time.Duration
 	MaxLease     time.Duration
