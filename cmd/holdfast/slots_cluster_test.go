@@ -10,7 +10,7 @@ import (
 
 func TestClusterThatStartsWithANodeDownHasAllFeatures(t *testing.T) {
 	t.Parallel()
-	c := harness.NewCluster(t, 3, "HOLDFAST_START_GRACE=1500ms")
+	c := harness.NewCluster(t, 3, "HOLDFAST_SUSPICION=1s", "HOLDFAST_START_GRACE=1500ms")
 	first := c.StartNode(t, c.Nodes[0])
 	c.StartNode(t, c.Nodes[1])
 	harness.AwaitOK(t, http.DefaultClient, "http://"+first.HTTPAddr+"/readyz")
