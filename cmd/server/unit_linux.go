@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"holdfast/internal/base/parse"
+	"holdfast/internal/base/textfile"
 )
 
 const (
@@ -56,7 +57,7 @@ func readUnit(dirs []string) (unit, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read the unit: %w", err)
 		}
-		u.add(parse.Text(data))
+		u.add(textfile.Decode(data))
 	}
 	return u, nil
 }

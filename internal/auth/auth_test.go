@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holdfast/internal/base/parse"
+	"holdfast/internal/base/textfile"
 )
 
 func TestRights(t *testing.T) {
@@ -157,7 +158,7 @@ func TestFile(t *testing.T) {
 	if err := os.WriteFile(name, []byte("# who may\n\n"+line+"\r\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	tokens, err := ReadFile(name)
+	tokens, err := ReadFile(name, textfile.Decode)
 	if err != nil || len(tokens) != 1 {
 		t.Fatal(tokens, err)
 	}
@@ -204,7 +205,7 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte(" # nothing\n\n"))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		entries := 0
-		for line := range strings.Lines(parse.Text(text)) {
+		for line := range strings.Lines(string(text)) {
 			if line = parse.Trim(line); line != "" && line[0] != '#' {
 				entries++
 			}

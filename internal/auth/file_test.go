@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"holdfast/internal/base/textfile"
 )
 
 // entryLine returns a line of a tokens file. scopes and prefixes are the insides of JSON arrays.
@@ -75,7 +77,7 @@ func TestNew(t *testing.T) {
 
 func TestReadFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "tokens")
-	if _, err := ReadFile(path); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := ReadFile(path, textfile.Decode); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a missing file: %v", err)
 	}
 	good := entryLine("a", `"lock"`, "", "s")
@@ -87,7 +89,7 @@ func TestReadFile(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if tokens, err := ReadFile(path); fmt.Sprint(len(tokens), " ", err) != want {
+		if tokens, err := ReadFile(path, textfile.Decode); fmt.Sprint(len(tokens), " ", err) != want {
 			t.Errorf("got %d tokens and %v, want %s", len(tokens), err, want)
 		}
 	}

@@ -32,9 +32,9 @@ var fileKindPatterns = []struct {
 	{SecretFile, regexp.MustCompile(`^[\w+/-]{12,}={0,2}$`)},
 }
 
-// KindOf guesses the kind of a file from its content. It returns "" if it cannot tell.
+// KindOf guesses the kind of a file from its decoded content. It returns "" if it cannot tell.
 func KindOf(data []byte) FileKind {
-	text := Secret(data)
+	text := Trim(string(data))
 	for _, k := range fileKindPatterns {
 		if k.pattern.MatchString(text) {
 			return k.kind

@@ -56,12 +56,9 @@ func TestBoolAndChoice(t *testing.T) {
 	})
 }
 
-func TestListAndSecret(t *testing.T) {
+func TestList(t *testing.T) {
 	checkCases(t, func(s string) ([]string, error) { return List(s), nil }, map[string]string{
 		"a,b,": "[a b]", "\ufeffa, b\r\nc\td": "[a b c d]", " , ": "[]",
-	})
-	checkCases(t, func(s string) (string, error) { return Secret([]byte(s)), nil }, map[string]string{
-		"\ufeff\r\n a b \r\n\r\n": "a b", "\xff\xfea\x00\r\x00\n\x00": "a", "\xfe\xff\x00a": "a", "a\r\nb\rc": "a\nb\nc",
 	})
 }
 
@@ -82,11 +79,10 @@ func TestAddresses(t *testing.T) {
 
 // No input panics, Go's duration notation keeps its meaning, and results are in canonical form.
 func FuzzValues(f *testing.F) {
-	for _, seed := range []string{"1h30m", "1.5 GiB", "[::1]:7620", "http://n1/", "\xff\xfea\x00"} {
+	for _, seed := range []string{"1h30m", "1.5 GiB", "[::1]:7620", "http://n1/"} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		Secret([]byte(text))
 		d, err := Duration(text)
 		if want, stdErr := time.ParseDuration(text); stdErr == nil && (err != nil || d != want) {
 			t.Errorf("duration %v, %v; want %v", d, err, want)

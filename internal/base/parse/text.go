@@ -7,15 +7,12 @@
 package parse
 
 import (
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"unicode"
-	"unicode/utf16"
 )
 
 // Trim removes surrounding white space, byte order marks and zero-width spaces.
@@ -27,32 +24,6 @@ func isBlank(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '
 func List(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || isBlank(r) })
 }
-
-var newlineNormalizer = strings.NewReplacer("\r\n", "\n", "\r", "\n")
-
-// Text returns the content of a text file without a byte order mark and with \n as the line ending. UTF-16 with a byte
-// order mark, which Windows PowerShell writes, is converted to UTF-8.
-func Text(data []byte) string {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
-		order = binary.BigEndian
-	}
-	text := string(data)
-	if order != nil && len(data)%2 == 0 {
-		units := make([]uint16, len(data)/2)
-		for i := range units {
-			units[i] = order.Uint16(data[2*i:])
-		}
-		text = string(utf16.Decode(units))
-	}
-	return newlineNormalizer.Replace(strings.TrimPrefix(text, "\ufeff"))
-}
-
-// Secret returns the value in a file that holds a single one, such as an auth token.
-func Secret(data []byte) string { return Trim(Text(data)) }
 
 // ReadFile reads a regular file of at most limit bytes. It refuses pipes and devices, which could block a reload.
 func ReadFile(name string, limit int64) ([]byte, error) {

@@ -2,9 +2,8 @@ package certs
 
 import (
 	"bytes"
-	"fmt"
-	"io"
-	"os"
+
+	"holdfast/internal/base/textfile"
 )
 
 // Files holds the paths of the PEM files. An empty path means that the file is not used.
@@ -64,29 +63,9 @@ func (f *Files) read() (c fileContents, err error) {
 		if name == "" {
 			continue
 		}
-		if c[part], err = readFile(name); err != nil {
+		if c[part], err = textfile.Read(name, maxFileBytes); err != nil {
 			return c, &FileError{Part(part), err}
 		}
 	}
 	return c, nil
-}
-
-func readFile(name string) ([]byte, error) {
-	info, err := os.Stat(name)
-	if err != nil {
-		return nil, err
-	}
-	if !info.Mode().IsRegular() { // opening a pipe could block
-		return nil, fmt.Errorf("%s is not a file", name)
-	}
-	file, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	text, err := io.ReadAll(io.LimitReader(file, maxFileBytes+1))
-	if err == nil && len(text) > maxFileBytes {
-		err = fmt.Errorf("%s has more than %d bytes", name, maxFileBytes)
-	}
-	return text, err
 }

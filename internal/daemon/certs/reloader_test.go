@@ -75,7 +75,7 @@ func TestFileErrors(t *testing.T) {
 		"a folder":                   {certs.Files{Cert: dir, Key: n1.Key}, certs.Cert, "is not a file"},
 		"no certificate in it":       {certs.Files{Cert: text, Key: n1.Key}, certs.Cert, "holds no certificate in PEM"},
 		"the longest file":           {certs.Files{CA: longest}, certs.CA, "holds no certificate in PEM"},
-		"a longer file":              {certs.Files{CA: tooLong}, certs.CA, "has more than 4194304 bytes"},
+		"a longer file":              {certs.Files{CA: tooLong}, certs.CA, "at most 4194304 bytes"},
 		"swapped files":              {certs.Files{Cert: n1.Key, Key: n1.Cert}, certs.Cert, "looks like a private key, not a certificate"},
 		"no key in it":               {certs.Files{Cert: n1.Cert, Key: text}, certs.Key, "holds no private key in PEM"},
 		"a key with a password":      {certs.Files{Cert: n1.Cert, Key: locked}, certs.Key, "without a password"},

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"holdfast/internal/base/parse"
+	"holdfast/internal/base/textfile"
 )
 
 const maxFileBytes = 1 << 20
@@ -36,16 +37,16 @@ func (s *Settings) readConfigFile(name string) sourceLayer {
 	if name == "" {
 		return l
 	}
-	data, err := parse.ReadFile(name, maxFileBytes)
+	data, err := textfile.Read(name, maxFileBytes)
 	if err != nil {
 		s.addProblem("--config", "%w", err)
 		return l
 	}
-	if parse.Secret(data) == "" {
+	if parse.Trim(string(data)) == "" {
 		s.addWarning(name, "the file is empty")
 	}
 	earlierProblems := len(s.Problems)
-	all, err := parseEnvFile(parse.Text(data))
+	all, err := parseEnvFile(string(data))
 	if err != nil {
 		s.addProblem(name, "%w", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/kelseyhightower/envconfig"
 
 	"holdfast/internal/base/parse"
+	"holdfast/internal/base/textfile"
 )
 
 // maxValueBytes limits the size of a file named by a NAME_FILE variable. The longest value is two
@@ -84,11 +85,11 @@ func (s *setting) loadFile(file string) error {
 		return fmt.Errorf("read %s_FILE: %w", s.name, err)
 	}
 	s.source, s.file = "file "+file, file
-	data, err := parse.ReadFile(file, maxValueBytes)
+	data, err := textfile.Read(file, maxValueBytes)
 	if err != nil {
 		return fmt.Errorf("read %s_FILE: %w", s.name, err)
 	}
-	s.rawText = parse.Secret(data)
+	s.rawText = parse.Trim(string(data))
 	if s.rawText == "" {
 		return fmt.Errorf("read %s_FILE: %s is empty", s.name, file)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/internal/auth"
+	"holdfast/internal/base/textfile"
 )
 
 // AuthEnabled reports whether clients must present an auth token.
@@ -17,7 +18,7 @@ func (c *Config) AuthEnabled() bool { return c.AuthToken != "" || c.TokensFile !
 // HOLDFAST_AUTH_TOKEN, which grants full access.
 func (c *Config) Tokens() (all []auth.Token, err error) {
 	if c.TokensFile != "" {
-		if all, err = auth.ReadFile(string(c.TokensFile)); err != nil {
+		if all, err = auth.ReadFile(string(c.TokensFile), textfile.Decode); err != nil {
 			return nil, err
 		}
 	}
@@ -61,7 +62,7 @@ type TokenFile struct {
 // ReadTokenFiles reads the tokens file and the file of the single token again.
 func (s *Settings) ReadTokenFiles() (named, single TokenFile) {
 	if path := string(s.TokensFile); path != "" {
-		tokens, err := auth.ReadFile(path)
+		tokens, err := auth.ReadFile(path, textfile.Decode)
 		named = newTokenFile("HOLDFAST_TOKENS_FILE", path, tokens, err)
 	}
 	if st := *s.lookup("HOLDFAST_AUTH_TOKEN"); st.file != "" {

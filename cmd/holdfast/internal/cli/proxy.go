@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"holdfast/cmd/holdfast/internal/httpapi"
-	"holdfast/internal/base/parse"
+	"holdfast/internal/base/textfile"
 	"holdfast/internal/clientside/connenv"
 )
 
@@ -65,7 +65,7 @@ func (a *App) readHeaders() (func() http.Header, error) {
 	case literal != "" && a.Conn.headersFile == "":
 		return nil, fmt.Errorf("%s and %s are both set: unset one", connenv.Headers, connenv.HeadersFile)
 	}
-	header, err := connenv.Reloading(file, func(content []byte) (http.Header, error) { return httpapi.ParseHeaders(parse.Text(content)) })
+	header, err := connenv.Reloading(file, func(content []byte) (http.Header, error) { return httpapi.ParseHeaders(textfile.Decode(content)) })
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", settingName(a.Conn.headersFile, "--headers-file", connenv.HeadersFile), err)
 	}
