@@ -60,7 +60,7 @@ export class Client {
 
   /**
    * Like `extend`, but never shortens the lease. Resolves with a time in ms: the lease lasts at least this long, counted from
-   * the call. Rejects with SERVER if the active node is too old for that.
+   * the call.
    */
   extendAtLeast(key: string, token: number, leaseMs?: number, options?: { signal?: AbortSignal | undefined }): Promise<number>;
 
@@ -192,7 +192,7 @@ export class Lock {
   /** The fencing token, larger for each later grant of the key. Pass it to the resource, which refuses smaller ones. */
   readonly token: number;
 
-  /** Its number in a semaphore: the lowest from 0 that was free. Null for other locks, and until all nodes are upgraded. */
+  /** Its number in a semaphore: the lowest from 0 that was free. Null for other locks. */
   readonly slot: number | null;
 
   /** All its numbers in ascending order, one for each unit of its weight. Empty if `slot` is null. */
@@ -338,11 +338,6 @@ export interface ClientOptions {
   pingIntervalMs?: number | undefined;
   /** Further silence after which a connection is given up. Default: 3,000. */
   pingTimeoutMs?: number | undefined;
-  /**
-   * For older servers, which do not state their grace: how long a bound lock counts as held without a response. Keep it
-   * below their HOLDFAST_REATTACH_GRACE. Default: 4,000.
-   */
-  boundGraceMs?: number | undefined;
   /** "configured": never connect to other addresses that nodes name, so that the auth token goes nowhere else. Default: "any". */
   follow?: "any" | "configured" | undefined;
   /** An acquire without a bound on its wait never rejects with NO_ACTIVE. Default: false. */
@@ -375,7 +370,7 @@ export interface ClientEvents {
   lost: HoldfastError;
   /** A lock that nobody wants any more could not be given back: its lease will end it. */
   abandoned: Error;
-  /** A follower waits because the active node is too old for it, or the target of a redirect failed or was refused. */
+  /** The target of a redirect failed or was refused. */
   warning: HoldfastError;
 }
 
@@ -398,7 +393,7 @@ export class HoldfastError extends Error {
    * - NO_ACTIVE: no node that serves could be reached; the message lists them
    * - UNAUTHORIZED: the auth token is missing or wrong, or does not allow this key
    * - MISMATCH: the key is in use with other slots, or in another mode
-   * - UPGRADE_NEEDED: some nodes are too old for the request; the message names them
+   * - UPGRADE_NEEDED: some nodes are too old for this client or for the request; the message names them
    * - SERVER: another refusal by a node, with its `serverCode`
    * - CLOSED: the client was closed
    */

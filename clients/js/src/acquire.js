@@ -1,7 +1,6 @@
 import { now, runningTime } from "./clock.js";
 import { closedError, HoldfastError, lostError, serverError } from "./errors.js";
 import { Hold } from "./hold.js";
-import { refuseOldNode } from "./oldnode.js";
 import { newTicket } from "./ticket.js";
 import { Retry, Trip, UNAVAILABLE } from "./trip.js";
 import { BOUND, CONTENDED, RESIZE, RETRY, SHARED, TRY, VALUE, WEIGHT } from "./wire.js";
@@ -77,19 +76,19 @@ class Acquisition {
    * @param {boolean} patient
    */
   constructor(core, order, patient) {
-    const { key, leaseMs, waitMs, slots, weight, resize, value, shared, bound, ticket, onContended, signal } = order;
+    const { key, owner, leaseMs, waitMs, slots, weight, resize, value, shared, bound, ticket, onContended, signal } = order;
     this.#core = core;
     this.#order = order;
     this.#trip = new Trip(core, { signal, waitMs, patient: patient && waitMs === Infinity, acquiring: true });
     this.#request = {
-      op: "A", key, leaseMs, value, weight, slots: slots === 1 ? 0 : slots,
+      op: "A", key, owner, leaseMs, value, weight, slots: slots === 1 ? 0 : slots,
       flags:
         (waitMs === 0 ? TRY : 0) | (shared ? SHARED : 0) | (bound ? BOUND : 0) | (onContended ? CONTENDED : 0) |
         (resize ? RESIZE : 0) | (value ? VALUE : 0) | (weight > 1 ? WEIGHT : 0) |
         (ticket ? RETRY : 0), // it may have been sent by somebody else
       named: ticket !== undefined,
       ticket: ticket ?? newTicket(), // names the attempt: a repeat never queues twice, nor takes a second grant
-      waitMs: 0, owner: "", repeated: false, // each try sets these on its copy; adding properties to a copy is slow in V8
+      waitMs: 0, repeated: false, // each try sets these on its copy; adding properties to a copy is slow in V8
     };
   }
 
@@ -118,15 +117,9 @@ class Acquisition {
     if (began >= this.#until) {
       throw this.#notGrantedInOutage(new HoldfastError("NO_ACTIVE", "no active node: the wait ended before the request could be retried"));
     }
-    if (!connection.hasHolders && (this.#order.value || this.#order.resize)) {
-      return refuseOldNode(this.#trip, connection, this.#order.key, "accept value or resize");
-    }
-    if (!connection.hasWeights && this.#order.weight > 1) {
-      return refuseOldNode(this.#trip, connection, this.#order.key, "accept a weight");
-    }
     // Rounded up, as 0 would mean for ever.
     const waitMs = this.#until === Infinity ? 0 : Math.ceil(this.#until - began);
-    const request = { ...this.#request, waitMs, owner: connection.hasOwners ? this.#order.owner : "" };
+    const request = { ...this.#request, waitMs };
     this.#request.flags = (request.flags ?? 0) | RETRY; // from now on it may have been sent before
 
     /** @type {Call | undefined} */

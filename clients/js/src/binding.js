@@ -13,7 +13,7 @@ import { Alarm, now } from "./clock.js";
 const MIN_GRACE_MS = 1000;
 
 /**
- * The window for a node that states its grace.
+ * The window for a node's grace.
  *
  * @param {number} graceMs
  * @returns {number}
@@ -22,7 +22,8 @@ export const windowOf = (graceMs) => (Math.max(graceMs, MIN_GRACE_MS) * 4) / 5;
 
 /** It closes with its connection, and at a redirect: a node that has stepped down still answers pings. */
 export class Binding {
-  #closedProof;
+  /** @type {number | null} */
+  #closedProof = null;
   /** @type {Set<Hold>} */
   #holds = new Set();
   #alarm = new Alarm((due) => this.#check(due));
@@ -30,13 +31,9 @@ export class Binding {
   #resumed = -Infinity; // when the alarm last rang late
   #losing = false; // its locks are being told of their loss
 
-  /**
-   * @param {import("./connection.js").Connection} connection
-   * @param {number | null} [closedProof] for a binding that is closed from the start
-   */
-  constructor(connection, closedProof = null) {
+  /** @param {import("./connection.js").Connection} connection */
+  constructor(connection) {
     this.connection = connection;
-    this.#closedProof = closedProof;
   }
 
   get closed() {

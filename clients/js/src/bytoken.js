@@ -2,7 +2,7 @@
 // changed through its handles, so that their `held`, `remainingMs` and `signal` stay correct.
 
 import { now, runningTime } from "./clock.js";
-import { lostError, tooOldError } from "./errors.js";
+import { lostError } from "./errors.js";
 import { Trip } from "./trip.js";
 import { AT_LEAST } from "./wire.js";
 
@@ -47,7 +47,6 @@ export async function extend(core, grant, { leaseMs, atLeast, signal }) {
   const trip = new Trip(core, { signal, deadline, patient: true, urgent: true });
   try {
     const reply = await trip.repeat((connection) => {
-      if (atLeast && !connection.hasOptions) throw tooOldError(key, connection.name);
       /** @type {import("./wire.js").Request} */
       const request = { op: "E", key, token, leaseMs: core.floors.clamp(token, leaseMs, connection), options: atLeast ? AT_LEAST : 0 };
       return trip.response(connection, connection.send(request, () => {}));

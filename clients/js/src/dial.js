@@ -1,11 +1,11 @@
 import net from "node:net";
 import { afterRunning, now } from "./clock.js";
 import { Connection } from "./connection.js";
-import { serverError } from "./errors.js";
+import { serverError, tooOldError } from "./errors.js";
 import { identityOf } from "./identity.js";
 import { watchHandshake } from "./slowlinks.js";
 import { connectTls } from "./tls.js";
-import { ANSWERS_CHALLENGES, encodeRequest, DETAILS, EPOCHS, HELLO_ID, LIST_NODES, ReplyReader, VERSION } from "./wire.js";
+import { ANSWERS_CHALLENGES, BASELINE, encodeRequest, DETAILS, EPOCHS, HELLO_ID, LIST_NODES, ReplyReader, VERSION } from "./wire.js";
 
 /** Bounds dialling, the TLS handshake and the hello together. */
 export const CONNECT_TIMEOUT_MS = 5000;
@@ -157,4 +157,5 @@ function checkWelcome(reply) {
   if (reply.version !== VERSION) {
     throw new Error(`the node speaks protocol version ${reply.version}, this client ${VERSION}`);
   }
+  if (((reply.features ?? 0) & BASELINE) !== BASELINE) throw tooOldError(reply.node);
 }

@@ -123,6 +123,7 @@ function readTokenFile(file) {
   const name = "HOLDFAST_AUTH_TOKEN_FILE";
   const token = trim(readText(name, file));
   if (!token) throw invalid(name, "the file is empty");
+  if (/[\0\ufffd]/.test(token)) throw invalid(name, "the file holds no usable auth token: save the file as UTF-8");
   return checkToken(name, token);
 }
 
@@ -234,20 +235,16 @@ function isUsable({ cert, key }) {
 }
 
 /**
- * Reads UTF-8, or UTF-16 with a byte order mark, which Windows PowerShell writes. An error omits the file's name: the
+ * Reads UTF-8 with an optional byte order mark. An error omits the file's name: the
  * variable may hold the secret itself by mistake.
  *
  * @param {string} variable
  * @param {string} file
  */
 function readText(variable, file) {
-  let bytes;
   try {
-    bytes = readFileSync(file);
+    return readFileSync(file).toString("utf8").replace(/^\ufeff/, "").replace(/\r\n?/g, "\n");
   } catch (error) {
     throw invalid(variable, `the file cannot be read (${/** @type {any} */ (error).code})`);
   }
-  const mark = bytes.length > 0 && bytes.length % 2 === 0 ? bytes.readUInt16BE(0) : 0;
-  if (mark === 0xfeff) bytes.swap16();
-  return bytes.toString(mark === 0xfeff || mark === 0xfffe ? "utf16le" : "utf8").replace(/^\ufeff/, "").replace(/\r\n?/g, "\n");
 }

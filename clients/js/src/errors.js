@@ -7,7 +7,7 @@
  * - `NO_ACTIVE`: no node that serves could be reached; the message lists them
  * - `UNAUTHORIZED`: the auth token is missing or wrong, or does not allow this key
  * - `MISMATCH`: the key is in use with other slots, or in another mode
- * - `UPGRADE_NEEDED`: some nodes are too old for the request; the message names them
+ * - `UPGRADE_NEEDED`: some nodes are too old for this client or for the request; the message names them
  * - `SERVER`: another refusal by a node, with its `serverCode`
  * - `CLOSED`: the client was closed
  */
@@ -70,11 +70,8 @@ export const lostError = (key, token, reason, advice = "") =>
 /** @param {string} [what] */
 export const closedError = (what) => new HoldfastError("CLOSED", `${what ? `${what}: ` : ""}the client is closed`);
 
-/**
- * @param {string} key
- * @param {string} node
- */
-export const tooOldError = (key, node) => new HoldfastError("SERVER", `"${key}": node ${node} is too old for extendAtLeast`, { key });
+/** @param {string | undefined} node */
+export const tooOldError = (node) => new HoldfastError("UPGRADE_NEEDED", `node ${node} is older than 0.2.3: upgrade it`, { serverCode: 9 });
 
 /** The error codes of the protocol that mean more to a program than "refused". */
 const SERVER_CODES = new Map([

@@ -1,13 +1,13 @@
-import { Binding } from "./binding.js";
 import { Alarm, now, runningTime } from "./clock.js";
-import { HoldfastError, lostError, tooOldError } from "./errors.js";
+import { HoldfastError, lostError } from "./errors.js";
 import { Hints } from "./hints.js";
 import { Lease } from "./lease.js";
 import { Lock } from "./lock.js";
 import { defer } from "./runtime.js";
 import { decision, NO_ACTIVE_MS, RETRY_MS, TRY_MS, Trip } from "./trip.js";
-import { AT_LEAST, FIND_ONLY, RETRY, slotNumbersOf, TRY, WEIGHT } from "./wire.js";
+import { AT_LEAST, FIND_ONLY, RETRY, slotNumbersOf, TRY } from "./wire.js";
 
+/** @typedef {import("./binding.js").Binding} Binding */
 /** @typedef {import("./connection.js").Answer} Answer */
 /** @typedef {import("./connection.js").Call} Call */
 /** @typedef {import("./connection.js").Connection} Connection */
@@ -366,7 +366,6 @@ export class Hold {
     try {
       await trip.repeat((connection) => {
         if (!this.held) throw this.ended;
-        if (atLeast && !connection.hasOptions) throw tooOldError(this.key, connection.name);
         shorten ??= !atLeast && now() + (leaseMs || connection.welcome.defaultLeaseMs || 0) < this.until;
         const call = this.#sendExtension(connection, leaseMs, shorten);
         trip.until = this.until;
@@ -392,12 +391,11 @@ export class Hold {
     leaseMs = this.#core.floors.clamp(this.#token, leaseMs, connection);
     const wantedMs = leaseMs || connection.welcome.defaultLeaseMs || 0;
     const leftMs = Math.max(Math.ceil(this.#lease.maxUntil + MAX_HOLD_MARGIN_MS - time), 1);
-    const plain = shorten || !connection.hasOptions;
-    const extension = this.#lease.begin(time, Math.min(wantedMs, leftMs), plain);
+    const extension = this.#lease.begin(time, Math.min(wantedMs, leftMs), shorten);
     const drops = this.#beginMove(connection);
     this.#arm();
     return connection.send(
-      { op: "E", key: this.key, token: this.#token, leaseMs: leftMs < wantedMs ? leftMs : leaseMs, options: plain ? 0 : AT_LEAST },
+      { op: "E", key: this.key, token: this.#token, leaseMs: leftMs < wantedMs ? leftMs : leaseMs, options: shorten ? 0 : AT_LEAST },
       (answer) => {
         this.#lease.finish(extension, answer);
         this.#extended(answer, drops);
@@ -439,9 +437,6 @@ export class Hold {
     if (!this.#carriers?.delete(connection) || this.#over) return;
     this.#drops++;
     this.#detached = true;
-    const binding = this.#binding;
-    // An older node does not fall back to the binding's connection.
-    if (binding && !binding.closed && !binding.connection.hasOptions) this.#bind(new Binding(binding.connection, now()));
     this.#arm();
   }
 
@@ -451,7 +446,7 @@ export class Hold {
    */
   #sendReattachment(connection) {
     const drops = this.#beginMove(connection);
-    const flags = ((this.#request.flags ?? 0) & ~WEIGHT) | TRY | RETRY; // an older node would refuse the weight
+    const flags = (this.#request.flags ?? 0) | TRY | RETRY;
     return connection.send({ ...this.#request, flags, waitMs: 0, attempt: FIND_ONLY, epoch: this.#epoch }, (answer) => {
       const reply = decision(answer);
       if (reply && reply.token !== this.#token) {

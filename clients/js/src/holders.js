@@ -2,7 +2,6 @@
 
 import { now, runningTime } from "./clock.js";
 import { closedError } from "./errors.js";
-import { refuseOldNode } from "./oldnode.js";
 import { NO_ACTIVE_MS, Trip } from "./trip.js";
 import { FOLLOW, slotNumbersOf } from "./wire.js";
 
@@ -13,7 +12,7 @@ import { FOLLOW, slotNumbersOf } from "./wire.js";
 /** How long a node keeps a follower's request while nothing changes. */
 const POLL_MS = 25_000;
 
-/** How often a follower asks a node that is too old. */
+/** The shortest time between two polls with the same answer. */
 const TRY_EVERY_MS = 1000;
 
 /**
@@ -84,16 +83,12 @@ export function follow(core, key, signal) {
  * @returns {Promise<Reply>}
  */
 async function change(core, key, after, signal) {
-  for (let warned = false; ; ) {
+  for (;;) {
     const due = now() + TRY_EVERY_MS;
     const trip = new Trip(core, { signal, patient: true });
     try {
-      const reply = await ask(trip, { op: "Q", key, flags: FOLLOW, after, waitMs: after ? POLL_MS : 0 }).catch((error) => {
-        if (error?.code !== "UPGRADE_NEEDED") throw error;
-        if (!warned) core.tell("warning", error);
-        warned = true;
-      });
-      if (reply && reply.cursor !== after) return reply;
+      const reply = await ask(trip, { op: "Q", key, flags: FOLLOW, after, waitMs: after ? POLL_MS : 0 });
+      if (reply.cursor !== after) return reply;
       await trip.wait(due - now(), () => {});
     } finally {
       trip.end();
@@ -107,10 +102,7 @@ async function change(core, key, after, signal) {
  * @returns {Promise<Reply>}
  */
 function ask(trip, request) {
-  return trip.repeat((connection) => {
-    if (!connection.hasHolders) return refuseOldNode(trip, connection, request.key, "report holders");
-    return trip.response(connection, connection.send(request, () => {}), request.waitMs);
-  });
+  return trip.repeat((connection) => trip.response(connection, connection.send(request, () => {}), request.waitMs));
 }
 
 /**

@@ -1,21 +1,18 @@
 // The IDs that tell a node of the cluster from another server at its address.
 
-import { FEATURE_WEIGHTS } from "./wire.js";
-
 /**
  * @typedef {object} Identity
  * @property {string} [cluster] as last reported; absent or empty = not stated
- * @property {string} [instance] identifies the process; absent from older nodes
+ * @property {string} [instance] identifies the process
  * @property {boolean} [active] according to the welcome
- * @property {boolean} [hasWeights] such a node is new enough to state its cluster ID
  */
 
 /**
  * @param {import("./wire.js").Reply} welcome
  * @returns {Identity}
  */
-export function identityOf({ cluster, http = "", role, features = 0 }) {
-  return { cluster, instance: /#([^#]+)$/.exec(http)?.[1], active: role === "A", hasWeights: (features & FEATURE_WEIGHTS) !== 0 };
+export function identityOf({ cluster, http = "", role }) {
+  return { cluster, instance: /#([^#]+)$/.exec(http)?.[1], active: role === "A" };
 }
 
 /**
@@ -30,14 +27,14 @@ export function matches({ cluster, instance }, found) {
 
 /**
  * Why a redirect from `source` must not lead to `target`, or "" if it may. A node that is still starting has no ID yet, and
- * may turn out to be in another cluster. An active node without an ID is accepted only if it may be too old to state one.
+ * may turn out to be in another cluster.
  *
  * @param {Identity} source
  * @param {Identity} target
  */
 export function redirectRefusal(source, target) {
   if (source.cluster && !target.cluster && !target.active) return "it is not active and states no cluster ID";
-  if (source.cluster && !target.cluster && target.hasWeights) return "it states no cluster ID, so it is a standalone node or still starting";
+  if (source.cluster && !target.cluster) return "it states no cluster ID, so it is a standalone node or still starting";
   if (!source.cluster || !target.cluster || source.cluster === target.cluster) return "";
   return `it belongs to another cluster: its cluster ID is ${target.cluster}, and the redirecting node's is ${source.cluster}`;
 }

@@ -1,7 +1,7 @@
 // Computes until when a lock is known to be held.
 //
 // An at-least extension never shortens the lease, so it does no harm whenever it arrives. A plain one (a deliberate
-// shortening, or any extension sent to an older node) replaces the lease, and one that is unanswered may arrive after any
+// shortening) replaces the lease, and one that is unanswered may arrive after any
 // later request. Therefore:
 //
 // - Sending a plain extension caps `until` at its length from now.

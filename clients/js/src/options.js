@@ -14,7 +14,7 @@ const DAY_MS = 86_400_000;
 const U32 = 2 ** 32 - 1;
 
 export const CLIENT_OPTIONS = [
-  "owner", "authToken", "tls", "reconnectMs", "releaseRetryMs", "pingIntervalMs", "pingTimeoutMs", "boundGraceMs",
+  "owner", "authToken", "tls", "reconnectMs", "releaseRetryMs", "pingIntervalMs", "pingTimeoutMs",
   "follow", "patience",
 ];
 const ACQUIRE_OPTIONS = [
@@ -39,7 +39,6 @@ const TRY_OPTIONS = [...ACQUIRE_OPTIONS, "holdAtLeastMs"];
  * @property {number} releaseRetryMs
  * @property {number} pingIntervalMs
  * @property {number} pingTimeoutMs
- * @property {number} boundGraceMs how long a bound lock counts as held without a response from an older node
  * @property {"any" | "configured"} follow
  * @property {boolean} patience
  */
@@ -159,7 +158,6 @@ export function readClientOptions(addresses, given) {
     releaseRetryMs: readNumber(options, "releaseRetryMs", 1, DAY_MS, 5000),
     pingIntervalMs: readNumber(options, "pingIntervalMs", 1, DAY_MS, 5000),
     pingTimeoutMs: readNumber(options, "pingTimeoutMs", 1, DAY_MS, 3000),
-    boundGraceMs: readNumber(options, "boundGraceMs", 1, DAY_MS, 4000), // a server's grace is 5 s by default
     follow,
     patience: readTyped(options, "patience", "boolean", false),
   };

@@ -186,10 +186,10 @@ export class Roster {
     return Math.max(this.#failoverEnds - runningTime(), 0);
   }
 
-  /** The refusal, if every configured address refuses this client, or is no native port. */
+  /** The refusal, if every configured address refuses this client, is too old, or is no native port. */
   get refusal() {
     const errors = this.#configured().map(({ connection, error }) => (connection ? null : error));
-    return errors.every((error) => ["UNAUTHORIZED", HTTP_PORT].includes(/** @type {any} */ (error)?.code)) ? errors[0] : null;
+    return errors.every((error) => ["UNAUTHORIZED", "UPGRADE_NEEDED", HTTP_PORT].includes(/** @type {any} */ (error)?.code)) ? errors[0] : null;
   }
 
   #configured() {

@@ -26,7 +26,7 @@ export class Scouts {
   #roster;
   #settings;
   /**
-   * Addresses by name, as last reported; empty from older nodes and single ones. The list includes dead nodes, whose address
+   * Addresses by name, as last reported; empty from a single node. The list includes dead nodes, whose address
    * another server may have taken; only the IDs tell that one apart.
    *
    * @type {Map<string, Address>}

@@ -6,9 +6,9 @@ export const RETRY = 2;
 export const SHARED = 4;
 export const BOUND = 8;
 export const CONTENDED = 16;
-export const RESIZE = 32; // needs FEATURE_HOLDERS
-export const VALUE = 64; // likewise
-export const WEIGHT = 128; // needs FEATURE_WEIGHTS
+export const RESIZE = 32;
+export const VALUE = 64;
+export const WEIGHT = 128;
 
 /** A flag of a request for holders: answer only with a state that survives a failover. */
 export const FOLLOW = 1;
@@ -16,7 +16,7 @@ export const FOLLOW = 1;
 /** The flag of the ping that answers a challenge. */
 export const ECHO = 1;
 
-/** Options of an extension and a release. A node without FEATURE_OPTIONS ignores them. */
+/** Options of an extension and a release. */
 export const AT_LEAST = 1; // never shorten the lease
 export const CONDITIONAL = 2; // release only if no other request was told of the grant
 export const FINAL = 8; // the end of this lease counts as a release
@@ -28,12 +28,9 @@ export const ANSWERS_CHALLENGES = 16; // of a hello: the node may hold back an a
 export const EPOCHS = 64; // of a hello: name the epoch in replies about a bound lock that is older than the Raft leader
 export const DETAILS = 128; // of a hello: add text for error messages to "not granted" and to redirects
 
-/** Features in a welcome. They describe one node, so they count only for requests on that connection. */
-export const FEATURE_OPTIONS = 1; // it honours options, states its grace, and keeps a bound grant while any of its connections is open
+/** Features in a welcome. */
+export const BASELINE = 1 | 4 | 8 | 16; // OPTIONS, HOLDERS, WEIGHTS and OWNERS; a node without them is refused
 export const FEATURE_LOSSLESS = 2; // no failover or restart undoes an answered release
-export const FEATURE_HOLDERS = 4; // it knows values, resizing and the request for holders, which ends a connection to any other node
-export const FEATURE_WEIGHTS = 8; // it knows the flag WEIGHT
-export const FEATURE_OWNERS = 16; // it reads the owner of an acquire
 
 export const VERSION = 1;
 
@@ -450,7 +447,7 @@ const DECODERS = {
     reply.maxLeaseMs = fields.u32();
     reply.software = fields.text();
     reply.activeNode = fields.text();
-    if (!fields.hasText()) return; // an older node's welcome ends before or after `http`
+    if (!fields.hasText()) return; // a welcome without features is decoded, so that the node is refused with a reason
     reply.http = fields.text();
     if (!fields.has(8)) return;
     reply.features = fields.u32();

@@ -296,14 +296,6 @@ simulated("a confirmation does not count if another carrier has ended since its 
   assert.equal(lock.signal.reason.reason, "disconnected");
 });
 
-simulated("at an older node the window of a lost connection does not start again", { features: 0 }, async (client, node) => {
-  const { link, assertLost } = await settled(client, node);
-  node.intercept("A", (request) => setTimeout(() => request.link.destroy(), 500), Infinity);
-  link.destroy();
-  await sleep(20_000);
-  assertLost("disconnected", 5000);
-});
-
 simulated("an automatic extension that is due reattaches the lock as well", NO_KEEPALIVE, async (client, node) => {
   node.intercept("E", (request) => linkOf(node, "A").destroy() ?? request.link.destroy());
   const lock = await client.acquire("jobs", { bound: true, leaseMs: 9000, autoExtend: true });

@@ -59,12 +59,6 @@ test("wrong arguments", async () => {
   await assert.rejects(other.extend("k", 1, 1000, { signal: AbortSignal.abort() }), { name: "AbortError" });
 });
 
-test("an older node is sent no at-least extension", () => simulate({ features: 0 }, async (client, older) => {
-  const { token } = await client.acquire("k");
-  for (const each of [token, token + 1]) await assert.rejects(client.extendAtLeast("k", each), { code: "SERVER", message: /too old/ });
-  assert.deepEqual(older.requests("E"), []);
-}));
-
 test("an unanswered extension ends after releaseRetryMs", () => simulate({}, async (client, silent) => {
   const { token } = await client.acquire("k", { leaseMs: 600_000 });
   silent.intercept("E", () => {}, Infinity);

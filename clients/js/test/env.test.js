@@ -65,11 +65,17 @@ test("addresses", () => {
 });
 
 test("token files", () => {
-  const utf16 = Buffer.from(`\ufeff${TOKEN}\r\n`, "utf16le");
-  for (const content of [`\ufeff ${TOKEN}\r\n`, utf16, Buffer.from(utf16).swap16()]) {
+  for (const content of [TOKEN, `\ufeff ${TOKEN}\r\n`]) {
     assert.equal(withEnv({ HOLDFAST_AUTH_TOKEN_FILE: file("token", content) }, {}).authToken, TOKEN);
   }
   assert.equal(withEnv({ HOLDFAST_AUTH_TOKEN: ` ${TOKEN}\n` }, {}).authToken, TOKEN);
+});
+
+test("a token file that is not UTF-8 is refused", () => {
+  const message = "HOLDFAST_AUTH_TOKEN_FILE: the file holds no usable auth token: save the file as UTF-8";
+  for (const content of [Buffer.from(`\ufeff${TOKEN}`, "utf16le"), Buffer.from(TOKEN, "utf16le"), Buffer.from(`${TOKEN}é`, "latin1")]) {
+    assert.throws(() => withEnv({ HOLDFAST_AUTH_TOKEN_FILE: file("token", content) }, {}), { message });
+  }
 });
 
 test("TLS is on wherever the CLI would use it", () => {

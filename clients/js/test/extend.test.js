@@ -32,12 +32,11 @@ simulated("an extension to the default lease can be a shortening", {}, async (cl
   assert.equal(node.requests("E")[0].options, 0);
 });
 
-for (const [name, features, askedMs, wantedMs] of [
-  ["shortening", 3, 2000, 2000],
-  ["longer extension", 3, 60_000, 10_000],
-  ["longer extension at an older node", 0, 60_000, 10_000],
+for (const [name, askedMs, wantedMs] of [
+  ["shortening", 2000, 2000],
+  ["longer extension", 60_000, 10_000],
 ]) {
-  simulated(`an unanswered ${name} leaves ${wantedMs} ms`, { features }, async (client, node) => {
+  simulated(`an unanswered ${name} leaves ${wantedMs} ms`, {}, async (client, node) => {
     const { lock, assertLost } = await watched(client, { leaseMs: 10_000 });
     node.intercept("E", () => {}, Infinity);
     await abort((signal) => lock.extend(askedMs, { signal }));
@@ -101,15 +100,12 @@ simulated("an extension is not retried after the lock has ended", {}, async (cli
   assert.equal(node.requests("E").length, 1);
 });
 
-for (const [features, sent] of [[3, [AT_LEAST]], [0, []]]) {
-  simulated(`extendAtLeast never shortens an own lock, features ${features}`, { features }, async (client, node) => {
-    const lock = await client.acquire("jobs");
-    const extended = client.extendAtLeast("jobs", lock.token, 1000);
-    await (features ? extended : assert.rejects(extended, /too old/));
-    assertAbout(lock.remainingMs, 30_000);
-    assert.deepEqual(node.requests("E").map(({ options }) => options), sent);
-  });
-}
+simulated("extendAtLeast never shortens an own lock", {}, async (client, node) => {
+  const lock = await client.acquire("jobs");
+  await client.extendAtLeast("jobs", lock.token, 1000);
+  assertAbout(lock.remainingMs, 30_000);
+  assert.deepEqual(node.requests("E").map(({ options }) => options), [AT_LEAST]);
+});
 
 simulated("an extension by token of an own lock ends after releaseRetryMs", {}, async (client, node) => {
   const { lock, start } = await watched(client);

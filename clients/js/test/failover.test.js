@@ -5,7 +5,7 @@ import net from "node:net";
 import { test } from "node:test";
 import { Client } from "../src/index.js";
 import { ECHO, LIST_NODES } from "../src/wire.js";
-import { Link, NOWHERE, SimulatedNode, simulate, sleep } from "./simulated.js";
+import { Link, LOSSLESS, LOSSY, NOWHERE, simulate, SimulatedNode, sleep } from "./simulated.js";
 
 const text = (value) => Buffer.concat([Buffer.from([0, value.length]), Buffer.from(value)]);
 
@@ -36,7 +36,7 @@ class Cluster {
     if (!name || name === this.silent) return;
     if (name === this.crashed) return request.link.destroy();
     if ("ARE".includes(request.op) && name !== this.active) return request.reply("M", this.redirect);
-    new SimulatedNode(3, 5000, name, name === this.active ? "A" : "S", this.instances[name], this.clusters[name]).answer(request);
+    new SimulatedNode(LOSSLESS, 5000, name, name === this.active ? "A" : "S", this.instances[name], this.clusters[name]).answer(request);
     if (request.op === "H" && request.fields.at(-1) & LIST_NODES) {
       const list = "n1=10.0.0.1:7620#a n2=10.0.0.2:7620#b n3=10.0.0.3:7620#c bad=host#d";
       const nodes = Buffer.concat([list, this.clusters[name]].filter(Boolean).map(text));
@@ -88,7 +88,7 @@ for (const how of ["crashed", "silent"]) {
 }
 
 test("a challenge is answered", () => simulate({}, async () => {
-  const node = new SimulatedNode(3, 5000, "n1", "A", "a");
+  const node = new SimulatedNode(LOSSLESS, 5000, "n1", "A", "a");
   const heldBack = [];
   const receive = (request) => {
     if (request.op === "A") return heldBack.push(request) && request.link.respond("P\0", 0, "", Buffer.alloc(0));
@@ -278,7 +278,7 @@ for (const [name, [before, after]] of Object.entries(BALANCERS)) {
   }
 }
 
-test("a failover does not withdraw a ticket that is being confirmed", () => simulate({ features: 1, graceMs: 1000 }, async (client, node) => {
+test("a failover does not withdraw a ticket that is being confirmed", () => simulate({ features: LOSSY, graceMs: 1000 }, async (client, node) => {
   node.hook = (request) => {
     const first = node.requests("A").length === 1;
     if (request.op === "A") setTimeout(() => node.answer(request), first ? 900 : 50);
@@ -290,7 +290,7 @@ test("a failover does not withdraw a ticket that is being confirmed", () => simu
   assert.deepEqual([lock.signal.aborted, node.requests("RC").length], [false, 0]);
 }));
 
-test("a release is not replayed while the key is held again", () => simulate({ features: 1 }, async (client, node) => {
+test("a release is not replayed while the key is held again", () => simulate({ features: LOSSY }, async (client, node) => {
   await (await client.acquire("jobs")).release();
   const pending = [];
   node.intercept("A", (request) => pending.push(request));
@@ -312,7 +312,7 @@ test("a release is not replayed while the key is held again", () => simulate({ f
   assert.deepEqual([lock.signal.aborted, node.requests("R").length], [false, before]);
 }));
 
-test("a grant that a replay finds is not released while the key is held again", () => simulate({ features: 1 }, async (client, node) => {
+test("a grant that a replay finds is not released while the key is held again", () => simulate({ features: LOSSY }, async (client, node) => {
   await (await client.acquire("jobs")).release();
   const lookups = [];
   node.intercept("A", (request) => lookups.push(request));

@@ -6,7 +6,7 @@ import { Client, tryWithLock } from "../src/index.js";
 import { AT_LEAST } from "../src/wire.js";
 import { Node } from "./nodes.js";
 import { Project } from "./project.js";
-import { abort, assertAbout, simulated, sleep } from "./simulated.js";
+import { abort, assertAbout, LOSSY, simulated, sleep } from "./simulated.js";
 
 const OPTIONS = { leaseMs: 3000, holdAtLeastMs: 20_000 };
 
@@ -48,7 +48,7 @@ for (const [name, freedAt, work, options] of [
     return assert.rejects(lock.release({ afterMs: 1e9 }));
   }],
 ]) {
-  simulated(`${name}: the key is freed after ${freedAt} ms`, { features: 1 }, async (client, node) => {
+  simulated(`${name}: the key is freed after ${freedAt} ms`, { features: LOSSY }, async (client, node) => {
     const all = { ...OPTIONS, ...options };
     await tryWithLock(client, "jobs", all, (lock) => {
       assert.ok(deadlines(node)[0] >= all.holdAtLeastMs);

@@ -113,8 +113,6 @@ for (const [name, raft, fault, settings] of [
     await cluster.start();
     const [holder, observer] = [1, 2].map(() => new Client(cluster.addresses, { releaseRetryMs: 30_000 }));
     t.after(() => Promise.all([holder.close(), observer.close()]));
-    const isUpgraded = () => holder.withLock("version", { value: "v" }, () => true);
-    await until("the cluster version", () => isUpgraded().catch(({ code }) => assert.equal(code, "UPGRADE_NEEDED")));
 
     const take = (value, options) => holder.acquire("gpu", { value, slots: 2, leaseMs: 600_000, onContended() {}, ...options });
     const [first, second] = [await take("a"), await take("b")];

@@ -3,11 +3,8 @@
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
-import { RESIZE, UNUSED, VALUE } from "../src/wire.js";
-import { NOWHERE, pack, simulate, SimulatedNode, sleep } from "./simulated.js";
-
-/** A node that knows holders. */
-const NEW = { features: 7 };
+import { RESIZE, RETRY, TRY, UNUSED, VALUE } from "../src/wire.js";
+import { LOSSLESS, NOWHERE, pack, simulate, sleep } from "./simulated.js";
 
 const bytes = (...parts) => Buffer.concat(parts.map((part) => Buffer.from(part)));
 const text = (...parts) => bytes(pack([2, bytes(...parts).length]), ...parts);
@@ -18,7 +15,7 @@ const cutAll = (node) => node.links.forEach((link) => link.destroy());
 
 /** The follower has seen cursor 1, and the node answers no further request for holders. */
 function following(work, options) {
-  return simulate(NEW, async (client, node) => {
+  return simulate({}, async (client, node) => {
     node.intercept("Q", (request) => request.reply("Q", page(1)));
     const follower = client.follow("jobs", options);
     assert.equal((await follower.next()).value.length, 0);
@@ -27,41 +24,24 @@ function following(work, options) {
   });
 }
 
-test("an old node is sent nothing new", () => simulate({}, async (client, node) => {
-  const tooOld = { code: "UPGRADE_NEEDED", message: /node n1 is too old/ };
-  await assert.rejects(client.holders("jobs"), tooOld);
-  await assert.rejects(client.acquire("jobs", { value: "v" }), tooOld);
-  await assert.rejects(client.tryAcquire("jobs", { resize: true }), tooOld);
-  assert.deepEqual(node.requests("AQ"), []);
-}));
+// Without any feature, the welcome ends early.
+for (const features of [0, LOSSLESS & ~1, LOSSLESS & ~4, LOSSLESS & ~8, LOSSLESS & ~16]) {
+  test(`a node with the features ${features} is refused`, () => simulate({ features, patience: true }, async (client, node) => {
+    const tooOld = { code: "UPGRADE_NEEDED", message: "node n1 is older than 0.2.3: upgrade it" };
+    await assert.rejects(client.acquire("jobs"), tooOld);
+    await assert.rejects(client.follow("jobs").next(), tooOld);
+    assert.deepEqual(node.requests("AQR"), []);
+  }));
+}
 
-test("an old standby is no reason to upgrade", () => simulate({}, async (client, node) => {
-  node.intercept("R", (request) => request.reply("M", NOWHERE), Infinity);
-  await assert.rejects(client.holders("jobs"), { code: "NO_ACTIVE" });
-}));
-
-test("a follower waits for the upgrade", () => simulate({}, async (client, node) => {
-  const warnings = [];
-  client.on("warning", ({ code }) => warnings.push(code));
-  const first = client.follow("jobs").next();
-  await sleep(60_000);
-  assert.deepEqual(warnings, ["UPGRADE_NEEDED"]);
-  assert.deepEqual(node.requests("Q"), []);
-  const upgraded = new SimulatedNode(NEW.features, 5000);
-  upgraded.intercept("Q", (request) => request.reply("Q", page(1, record())));
-  node.receive = (request) => upgraded.receive(request);
-  cutAll(node);
-  assert.equal((await first).value.length, 1);
-}));
-
-test("a low cluster version is not retried", () => simulate(NEW, async (client, node) => {
+test("a low cluster version is not retried", () => simulate({}, async (client, node) => {
   node.intercept("A", (request) => request.refuse(9), Infinity);
   await assert.rejects(client.lead("jobs", { value: "v" }, () => {}), { code: "UPGRADE_NEEDED", serverCode: 9 });
   await sleep(10_000);
   assert.equal(node.requests("A").length, 1);
 }));
 
-test("every repeat has the value and resize", () => simulate(NEW, async (client, node) => {
+test("every repeat but a withdrawal has the value and resize", () => simulate({}, async (client, node) => {
   const options = { value: "v", slots: 2, resize: true };
   node.intercept("A", ({ link }) => link.destroy());
   await client.acquire("jobs", { ...options, bound: true });
@@ -70,13 +50,15 @@ test("every repeat has the value and resize", () => simulate(NEW, async (client,
   node.intercept("A");
   await assert.rejects(client.acquire("jobs", { ...options, waitMs: 100 }), { code: "NOT_ACQUIRED" });
   await sleep(3000);
-  // A repeat has its attempt number between the value and the options.
-  const sent = node.requests("A").map(({ flags, fields }) => [flags & (VALUE | RESIZE), fields.subarray(26, 29), fields[37]]);
-  assert.deepEqual(sent, [...Array(4).fill(undefined), UNUSED].map((options) => [VALUE | RESIZE, text("v"), options])); // a try, its retry, a reattachment, another try and its withdrawal
+  const sent = node.requests("A");
+  const withdrawal = sent.pop();
+  const values = sent.map(({ flags, fields }) => [flags & (VALUE | RESIZE), fields.subarray(26, 29)]);
+  assert.deepEqual(values, Array(4).fill([VALUE | RESIZE, text("v")])); // a try, its retry, a reattachment and another try
+  assert.deepEqual([withdrawal.flags, withdrawal.fields[34]], [TRY | RETRY, UNUSED]);
 }));
 
 // It may overtake a grant that was made before its request was sent.
-test("a holders response does not date a grant", () => simulate(NEW, async (client, node) => {
+test("a holders response does not date a grant", () => simulate({}, async (client, node) => {
   node.intercept("A");
   const acquired = client.acquire("jobs", { leaseMs: 3000 });
   await sleep(500);
@@ -89,7 +71,7 @@ test("a holders response does not date a grant", () => simulate(NEW, async (clie
 }));
 
 // Only pongs renew the lock's window, so holders responses must not postpone the pings.
-test("a busy follower does not starve a bound lock", () => simulate(NEW, async (client, node) => {
+test("a busy follower does not starve a bound lock", () => simulate({}, async (client, node) => {
   const lock = await client.acquire("jobs", { leaseMs: 3_600_000, bound: true });
   node.intercept("Q", (request) => request.reply("Q", page(1)), Infinity);
   for (let i = 0; i < 100; i++) {
@@ -174,7 +156,7 @@ for (const [name, frames] of Object.entries({
   "too many holders": Array(11).fill(["H", page(1, ...Array(100).fill(record()))]),
   "an unknown status": [["H", page(1, record())], ["Z"]],
 })) {
-  test(`an answer with ${name} ends the connection and is not used`, () => simulate(NEW, async (client, node) => {
+  test(`an answer with ${name} ends the connection and is not used`, () => simulate({}, async (client, node) => {
     const answers = [frames, [["Q", page(3, record("good"))]]];
     node.intercept("Q", (request) => answers.shift().forEach((frame) => request.reply(...frame)), 2);
     assert.deepEqual((await client.holders("jobs")).map(({ value }) => value), ["good"]);

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { networkTest } from "./network.js";
-import { abort, NOWHERE, pack, simulated, SimulatedNode, sleep } from "./simulated.js";
+import { abort, NOWHERE, pack, simulated, sleep } from "./simulated.js";
 
 const text = (value) => Buffer.concat([pack([2, Buffer.byteLength(value)]), Buffer.from(value)]);
 const outage = (reason, inDoubt = 0) => Buffer.from([...NOWHERE, inDoubt, ...text(reason)]);
@@ -84,8 +84,7 @@ networkTest("a discovered node gives its reason", async (network) => {
 });
 
 networkTest("a standalone node is refused only if a cluster leads to it", async (network) => {
-  const [standby, target] = network.cluster("ours", "");
-  target.intercept("H", (hello) => new SimulatedNode(15, 5000, "n2").answer(hello), Infinity);
+  const [standby] = network.cluster("ours", "");
   await assert.rejects(network.start("n1.test").tryAcquire("a"), /standalone/);
   assert.ok(await network.start("n1.test", "n2.test").tryAcquire("b"));
   standby.cluster = "";

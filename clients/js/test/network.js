@@ -4,7 +4,7 @@ import dns from "node:dns";
 import net from "node:net";
 import { test } from "node:test";
 import { Client } from "../src/index.js";
-import { Link, SimulatedNode, simulate, sleep } from "./simulated.js";
+import { Link, LOSSLESS, simulate, SimulatedNode, sleep } from "./simulated.js";
 
 export const texts = (...values) => Buffer.concat(values.flatMap((value) => [Buffer.from([0, value.length]), Buffer.from(value)]));
 
@@ -17,7 +17,7 @@ export class Server extends SimulatedNode {
 
   answer(request) {
     const { name, instance, cluster, redirect } = this;
-    if (request.op === "H") new SimulatedNode(3, 5000, name, redirect === null ? "A" : "S", instance, cluster).answer(request);
+    if (request.op === "H") new SimulatedNode(LOSSLESS, 5000, name, redirect === null ? "A" : "S", instance, cluster).answer(request);
     else if ("ARE".includes(request.op) && redirect !== null) request.reply("M", texts(redirect, redirect && "n2"));
     else super.answer(request);
   }

@@ -1,7 +1,7 @@
 // Delayed, repeated and reordered requests never leave the client counting on a lock that the server may have ended.
 
 import assert from "node:assert/strict";
-import { abort, assertAbout, heldFor, NOWHERE, simulated, sleep } from "./simulated.js";
+import { abort, assertAbout, heldFor, LOSSLESS, LOSSY, NOWHERE, simulated, sleep } from "./simulated.js";
 
 const BOUND = { leaseMs: 3_600_000, bound: true };
 const ticket = Buffer.from("0123456789abcdef");
@@ -9,18 +9,17 @@ const CONDITIONAL = 2;
 
 // Extensions.
 
-for (const [name, features, firstMs, options, wantedMs] of [
-  ["at-least extension", 3, 20_000, 1, 60_000],
-  ["shortening", 3, 4000, 0, 4000],
-  ["extension at an older node", 0, 20_000, 0, 20_000],
+for (const [name, firstMs, options, wantedMs] of [
+  ["at-least extension", 20_000, 1, 60_000],
+  ["shortening", 4000, 0, 4000],
 ]) {
-  simulated(`a delayed ${name} leaves ${wantedMs} ms`, { features }, async (client, node) => {
+  simulated(`a delayed ${name} leaves ${wantedMs} ms`, {}, async (client, node) => {
     const lock = await client.acquire("jobs", { leaseMs: 10_000 });
     node.intercept("E");
     await lock.extend(firstMs);
     await lock.extend(60_000);
     assertAbout(lock.remainingMs, wantedMs);
-    assert.deepEqual(node.requests("E").map((request) => request.options), [options, options, features & 1]);
+    assert.deepEqual(node.requests("E").map((request) => request.options), [options, options, 1]);
   });
 }
 
@@ -82,10 +81,8 @@ for (const code of [3, 6]) {
 
 for (const [how, windowMs] of [
   [{ graceMs: 0 }, 800],
-  [{ graceMs: 2000, boundGraceMs: 3000 }, 1600],
+  [{ graceMs: 2000 }, 1600],
   [{ graceMs: 20_000 }, 16_000],
-  [{ features: 0 }, 4000],
-  [{ features: 0, boundGraceMs: 3000 }, 3000],
 ]) {
   simulated(`a bound lock is lost after ${windowMs} ms of silence`, how, async (client, node) => {
     const lock = await client.acquire("jobs", BOUND);
@@ -123,16 +120,14 @@ simulated("a redirect that nobody waits for has a bound lock reattached", {}, as
   assert.deepEqual([lock.held, node.requests("A").length], [true, 2]);
 });
 
-for (const [features, wantedMs] of [[0, 4000], [3, 10_000]]) {
-  simulated(`a bound lock that moved to a dead connection, features ${features}`, { features }, async (client, node) => {
-    const lock = await client.acquire("jobs", BOUND);
-    node.hook = ({ op }) => "AE".includes(op);
-    await abort((signal) => lock.extend(3_600_000, { signal }));
-    assert.notEqual(node.requests("E")[0].link, node.requests("A")[0].link);
-    node.requests("E")[0].link.destroy();
-    assertAbout(await heldFor(lock, 10_000), wantedMs);
-  });
-}
+simulated("a bound lock that moved to a dead connection stays held", {}, async (client, node) => {
+  const lock = await client.acquire("jobs", BOUND);
+  node.hook = ({ op }) => "AE".includes(op);
+  await abort((signal) => lock.extend(3_600_000, { signal }));
+  assert.notEqual(node.requests("E")[0].link, node.requests("A")[0].link);
+  node.requests("E")[0].link.destroy();
+  assertAbout(await heldFor(lock, 10_000), 10_000);
+});
 
 simulated("a waiting bound acquire pings within the window", { graceMs: 1000 }, async (client, node) => {
   node.intercept("A", (request) => setTimeout(() => node.answer(request), 2950));
@@ -236,19 +231,17 @@ for (const [name, scenario] of Object.entries({
 const releasesOf = (node, acquire) =>
   node.requests("R").map(({ link, fields, options }) => [link === acquire.link, fields.readBigUInt64BE(), options]);
 
-for (const [features, wanted] of [[0, []], [3, [[true, 1n, CONDITIONAL]]]]) {
-  simulated(`a late grant of a caller's ticket, features ${features}`, { features }, async (client, node) => {
-    node.intercept("A");
-    await abort((signal) => client.acquire("jobs", { ticket, signal }));
-    await sleep(2000);
-    const [acquire] = node.requests("A");
-    assert.deepEqual(node.requests("AC").map(({ op, link }) => link === acquire.link && op), ["A", "C", "C"]);
-    node.intercept("R");
-    node.answer(acquire);
-    await sleep(10_000);
-    assert.deepEqual(releasesOf(node, acquire), wanted);
-  });
-}
+simulated("a late grant of a caller's ticket is released conditionally", {}, async (client, node) => {
+  node.intercept("A");
+  await abort((signal) => client.acquire("jobs", { ticket, signal }));
+  await sleep(2000);
+  const [acquire] = node.requests("A");
+  assert.deepEqual(node.requests("AC").map(({ op, link }) => link === acquire.link && op), ["A", "C", "C"]);
+  node.intercept("R");
+  node.answer(acquire);
+  await sleep(10_000);
+  assert.deepEqual(releasesOf(node, acquire), [[true, 1n, CONDITIONAL]]);
+});
 
 simulated("an abort right behind the grant of a caller's ticket releases it conditionally", {}, async (client, node) => {
   const controller = new AbortController();
@@ -272,7 +265,7 @@ simulated("a new grant from a reattachment of a caller's ticket is released cond
 
 // Replay.
 
-for (const [features, replayed] of [[0, true], [1, true], [3, false]]) {
+for (const [features, replayed] of [[LOSSY, true], [LOSSLESS, false]]) {
   simulated(`releases are replayed only after a node that can lose them, features ${features}`, { features }, async (client, node) => {
     await client.withLock("jobs", () => {});
     for (const link of node.links) link.destroy();

@@ -45,12 +45,11 @@ simulated("a bad label", {}, async (client) => {
   }
 });
 
-for (const [features, label] of [[31, `\0\x0a${owner}`], [15, ""]]) {
-  simulated(`a repeat has it too, unless the node is older: features ${features}`, { features }, async (client, node) => {
-    node.intercept("A", (request) => request.link.destroy());
-    await client.acquire("jobs", { owner });
-    const requests = node.requests("A");
-    assert.deepEqual(requests.map(({ fields }) => fields.toString("utf8", 43)), [label, label]);
-    assert.ok(requests[1].fields.readBigUInt64BE(26) > 1n); // its attempt
-  });
-}
+simulated("a repeat has it too", {}, async (client, node) => {
+  node.intercept("A", (request) => request.link.destroy());
+  await client.acquire("jobs", { owner });
+  const label = `\0\x0a${owner}`;
+  const requests = node.requests("A");
+  assert.deepEqual(requests.map(({ fields }) => fields.toString("utf8", 43)), [label, label]);
+  assert.ok(requests[1].fields.readBigUInt64BE(26) > 1n); // its attempt
+});

@@ -27,7 +27,7 @@ networkTest("a redirect to another cluster is refused until the IDs agree", asyn
   assert.ok(await client.tryAcquire("jobs"));
 });
 
-for (const ids of [["ours", "ours"], ["", "theirs"], ["ours", ""], ["", ""]]) {
+for (const ids of [["ours", "ours"], ["", "theirs"], ["", ""]]) {
   networkTest(`a redirect with the IDs ${JSON.stringify(ids)} is followed`, async (network) => {
     network.cluster(...ids);
     assert.ok(await network.start("n1.test").tryAcquire("jobs"));

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import net from "node:net";
 import { Client } from "../src/index.js";
-import { simulated, sleep } from "./simulated.js";
+import { LOSSY, simulated, sleep } from "./simulated.js";
 
 /** @typedef {import("./simulated.js").SimulatedNode} SimulatedNode */
 
@@ -109,7 +109,7 @@ simulated("a release that began during a dial does not hasten the next reconnect
   assert.deepEqual(refused, []);
 });
 
-simulated("waiting acquires and replays keep the reconnect interval", { features: 1, patience: true }, async (client, node) => {
+simulated("waiting acquires and replays keep the reconnect interval", { features: LOSSY, patience: true }, async (client, node) => {
   await client.withLock("replayed", () => {});
   await client.acquire("held", { leaseMs: 3_600_000, autoExtend: true });
   const refused = await stop(node, 24_000);

@@ -1,7 +1,7 @@
 // A release after a delay: nothing that the client does later may cut the delay short.
 
 import assert from "node:assert/strict";
-import { abort, NOWHERE, simulated, sleep } from "./simulated.js";
+import { abort, LOSSY, NOWHERE, simulated, sleep } from "./simulated.js";
 
 const FINAL = 8;
 const MINUTE = { afterMs: 60_000 };
@@ -38,7 +38,7 @@ simulated("a bad delay loses nothing", {}, async (client, node) => {
   assert.deepEqual(node.released, [1]);
 });
 
-simulated("a replay spares the grant", { features: 1 }, async (client, node) => {
+simulated("a replay spares the grant", { features: LOSSY }, async (client, node) => {
   const lock = await client.acquire("jobs");
   await lock.release(MINUTE);
   for (const link of node.links) link.destroy();
@@ -96,16 +96,15 @@ simulated("the delay is rounded up, for any kind of lock", {}, async (client, no
   assert.deepEqual([delays(node), node.released], [[1, 1, 1], []]);
 });
 
-for (const [name, features, leaseMs, afterMs, end, wanted] of [
-  ["a dropped shortening", 3, 10_000, 20_000, (request) => request.link.destroy(), "NO_ACTIVE, sooner"],
-  ["a shortening in doubt", 3, 10_000, 20_000, (request) => redirect(request, 1), "NO_ACTIVE, sooner"],
-  ["a redirected shortening", 3, 10_000, 20_000, (request) => redirect(request, 0), "kept"],
-  ["an answered shortening", 3, 10_000, 20_000, (request) => request.link.node.answer(request), "kept"],
-  ["an unanswered shortening to the delay", 3, 20_000, 20_000, () => {}, "kept"],
-  ["an unanswered longer lease", 3, 40_000, 60_000, () => {}, "kept"],
-  ["an unanswered longer lease at an older node", 0, 40_000, 60_000, () => {}, "NO_ACTIVE, sooner"],
+for (const [name, leaseMs, afterMs, end, wanted] of [
+  ["a dropped shortening", 10_000, 20_000, (request) => request.link.destroy(), "NO_ACTIVE, sooner"],
+  ["a shortening in doubt", 10_000, 20_000, (request) => redirect(request, 1), "NO_ACTIVE, sooner"],
+  ["a redirected shortening", 10_000, 20_000, (request) => redirect(request, 0), "kept"],
+  ["an answered shortening", 10_000, 20_000, (request) => request.link.node.answer(request), "kept"],
+  ["an unanswered shortening to the delay", 20_000, 20_000, () => {}, "kept"],
+  ["an unanswered longer lease", 40_000, 60_000, () => {}, "kept"],
 ]) {
-  simulated(`after ${name}: ${wanted}`, { features }, async (client, node) => {
+  simulated(`after ${name}: ${wanted}`, {}, async (client, node) => {
     const lock = await client.acquire("jobs");
     node.intercept("E");
     await abort((signal) => lock.extend(leaseMs, { signal }));
@@ -166,7 +165,7 @@ simulated("a lock that has expired is not kept", {}, async (client, node, block)
 });
 
 for (const [afterMs, released] of [[600, []], [400, [1]]]) {
-  simulated(`a replay spares the grant of a failed call for its delay of ${afterMs}`, { features: 1, releaseRetryMs: 100 }, async (client, node) => {
+  simulated(`a replay spares the grant of a failed call for its delay of ${afterMs}`, { features: LOSSY, releaseRetryMs: 100 }, async (client, node) => {
     const lock = await client.acquire("jobs");
     node.intercept("E");
     assert.equal(await outcome(lock.release({ afterMs })), "NO_ACTIVE");

@@ -8,7 +8,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { Client, tryWithLock } from "../src/index.js";
-import { Link, SimulatedNode } from "./simulated.js";
+import { Link, LOSSLESS, SimulatedNode } from "./simulated.js";
 
 setFlagsFromString("--expose-gc");
 const gc = runInNewContext("gc");
@@ -22,7 +22,7 @@ for (const [name, call] of [
   ["a minimum hold", (client, options) => tryWithLock(client, "jobs", { ...options, holdAtLeastMs: 600_000 }, () => {})],
 ]) {
   test(`${name} keeps nothing of its caller`, async (t) => {
-    const node = new SimulatedNode(7, 600_000);
+    const node = new SimulatedNode(LOSSLESS, 600_000);
     t.mock.method(net, "connect", () => new Link(node));
     const client = new Client();
     t.after(() => client.close());

@@ -3,6 +3,7 @@
 
 import { once } from "node:events";
 import { createServer } from "node:net";
+import { LOSSY, pack } from "./simulated.js";
 
 const NOWHERE = Buffer.alloc(4); // no address and no name
 
@@ -140,7 +141,8 @@ export class ScriptedNode {
     limits.writeUInt32BE(30_000, 2);
     limits.writeUInt32BE(60_000, 6);
     const name = Buffer.from(`\0${String.fromCharCode(this.#name.length)}${this.#name}`);
-    return Buffer.concat([Buffer.from([0, 1]), Buffer.from(this.active ? "A" : "S"), name, Buffer.alloc(2), limits, NOWHERE]);
+    const features = pack([2, 0], [4, LOSSY], [4, 5000]); // after an empty `http`, and with the grace
+    return Buffer.concat([Buffer.from([0, 1]), Buffer.from(this.active ? "A" : "S"), name, Buffer.alloc(2), limits, NOWHERE, features]);
   }
 }
 

@@ -176,7 +176,7 @@ simulated("the caller's abort is thrown", {}, async (client, node) => {
   await assert.rejects(tryWithLock(client, "jobs", { signal }, assert.fail), (error) => error === signal.reason);
 });
 
-simulated("each option is sent as by withLock", { features: 31 }, async (client, node) => {
+simulated("each option is sent as by withLock", {}, async (client, node) => {
   const ticket = Buffer.alloc(16, 1);
   for (const options of [
     {}, WAIT, { leaseMs: 5000 }, { shared: true }, { slots: 3, weight: 2, resize: true }, { value: "v" }, { owner: "o" },

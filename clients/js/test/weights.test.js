@@ -75,13 +75,9 @@ test("behind a forwarding standby, a bound lock keeps its numbers through a fail
   await cluster.start();
   const forwarded = new Client(cluster.addresses[2], { authToken, follow: "configured", patience: true });
   t.after(() => forwarded.close());
-  let bound;
   let contended = false;
   const options = { slots: 4, weight: 3, leaseMs: 600_000, bound: true, onContended: () => (contended = true) };
-  await until("the cluster version", async () => {
-    bound = await forwarded.acquire("gpu", options).catch(({ code }) => assert.equal(code, "UPGRADE_NEEDED"));
-    return bound;
-  });
+  const bound = await forwarded.acquire("gpu", options);
   await cluster.settled();
 
   await cluster.nodes[0].stop("SIGKILL");

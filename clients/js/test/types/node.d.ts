@@ -109,8 +109,7 @@ interface Buffer extends Uint8Array {
   equals(other: Uint8Array): boolean;
   copy(to: Uint8Array, at: number): number;
   write(text: string, at: number): number;
-  toString(encoding?: "utf8" | "utf16le", begin?: number, end?: number): string;
-  swap16(): this;
+  toString(encoding?: "utf8", begin?: number, end?: number): string;
   readUInt16BE(at: number): number;
   readUInt32BE(at: number): number;
   readBigUInt64BE(at: number): bigint;
