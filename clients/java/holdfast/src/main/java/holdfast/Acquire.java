@@ -79,19 +79,9 @@ final class Acquire extends Call<Grant> {
     }
 
     @Override
-    boolean needsClusterVersion() {
-        return ticket.features() != 0;
-    }
-
-    @Override
     void sendTo(Connection connection) {
-        Welcome welcome = connection.welcome;
-        if (!welcome.has(ticket.features())) {
-            fail(UpgradeNeededException.of(name(), welcome, spec.weight > 1 ? "weights" : "values and resizing"));
-            return;
-        }
         long wait = remainingWait();
-        Frame frame = ticket.acquire(wait, core.random(), welcome.has(Welcome.OWNERS));
+        Frame frame = ticket.acquire(wait, core.random());
         if (wait == 0) {
             send(connection, frame);
         } else { // the lease will count from the last ping

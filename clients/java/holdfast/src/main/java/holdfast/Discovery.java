@@ -140,7 +140,7 @@ final class Discovery {
         if (probed.add(connection)) {
             connection.send(Frame.release(PROBE_KEY, 0), Connection.PROMPT, (request, reply) -> {
                 probed.remove(connection);
-                if (reply.status == Reply.NOT_HELD || reply.isError(Reply.FORBIDDEN)) { // before 0.2.2, a limited auth token is refused
+                if (reply.status == Reply.NOT_HELD) {
                     pool.onActive(request);
                 }
             });

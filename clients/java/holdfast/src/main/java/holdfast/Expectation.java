@@ -20,8 +20,7 @@ interface Expectation {
     /** For the target of a redirect by a node with that cluster ID. */
     static Expectation redirectedFrom(String cluster) {
         return welcome -> {
-            boolean tooOldForId = welcome.active() && !welcome.has(Welcome.WEIGHTS); // any other is standalone or still starting
-            boolean fits = cluster.isEmpty() || (welcome.cluster().isEmpty() ? tooOldForId : cluster.equals(welcome.cluster()));
+            boolean fits = cluster.isEmpty() || cluster.equals(welcome.cluster()); // one without an ID is standalone or still starting
             return fits ? null : "a node of the cluster " + cluster + " redirects here, but this node's cluster ID is \""
                     + welcome.cluster() + "\": check HOLDFAST_ADVERTISE_NATIVE";
         };

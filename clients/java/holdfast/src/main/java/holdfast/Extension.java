@@ -12,8 +12,7 @@ final class Extension extends HoldCall {
     private final long length;
     private final Kind kind;
     private long requested; // by the last request: the length, raised to the floor
-    private boolean shortens;
-    private boolean plain; // whether the last request replaces the lease
+    private boolean shortens; // once set, every request replaces the lease
 
     Extension(Hold hold, long length, Kind kind) {
         super(hold);
@@ -36,10 +35,9 @@ final class Extension extends HoldCall {
         long now = core.loop.now();
         requested = Math.max(length, hold.lease.timeToFloor(now));
         shortens |= kind == Kind.SET && now + requested < hold.lease.until();
-        plain = shortens || !connection.welcome.has(Welcome.OPTIONS);
         Frame frame = Frame.extend(hold.ticket.keyBytes, hold.token, requested);
-        hold.lease.onSent(now, requested, plain);
-        send(connection, plain ? frame : frame.u8(AT_LEAST));
+        hold.lease.onSent(now, requested, shortens);
+        send(connection, shortens ? frame : frame.u8(AT_LEAST));
         hold.advance();
     }
 
@@ -72,7 +70,7 @@ final class Extension extends HoldCall {
     }
 
     private void noteUnanswered() {
-        if (plain && uncertain) {
+        if (shortens && uncertain) {
             hold.lease.onPlainUnanswered(requested);
         }
         uncertain = false;

@@ -68,7 +68,7 @@ public abstract class HoldfastException extends RuntimeException {
         return ofCode(call + ": " + error.message + " (server error " + error.code + ")", error.code);
     }
 
-    private static HoldfastException ofCode(String message, int code) {
+    static HoldfastException ofCode(String message, int code) {
         return switch (code) {
             case Reply.UNAUTHENTICATED, Reply.FORBIDDEN -> new UnauthorizedException(message, code);
             case Reply.MISMATCH -> new MismatchException(message);

@@ -94,7 +94,7 @@ public final class LockOptions {
 
     /**
      * Sets the label shown with this lock, such as a request ID. Any text is accepted: each control character or unpaired surrogate
-     * becomes "_", and the label is cut to 255 bytes. The client's applies if it is null or empty, and at nodes before 0.2.3.
+     * becomes "_", and the label is cut to 255 bytes. The client's applies if it is null or empty.
      */
     public LockOptions owner(@Nullable String label) {
         return with(s -> s.owner = OwnerLabel.encode(label == null ? "" : label));

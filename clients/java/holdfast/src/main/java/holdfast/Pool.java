@@ -401,20 +401,22 @@ final class Pool {
         }
     }
 
-    private @Nullable UnauthorizedException refusal() {
+    /** Returns why retrying cannot help: a node refuses the auth token, or all nodes are too old. */
+    private @Nullable ServerException refusal() {
         for (Endpoint endpoint : endpoints) {
             if (endpoint.failure instanceof UnauthorizedException refusal) {
                 return refusal;
             }
         }
-        return null;
+        boolean allTooOld = endpoints.stream().allMatch(endpoint -> endpoint.failure instanceof UpgradeNeededException);
+        return allTooOld ? (ServerException) endpoints.get(0).failure : null;
     }
 
     /** Returns the error of a call that has found no active node. {@code lastError} is what a node last responded, or empty. */
     HoldfastException noActive(String call, String lastError) {
-        UnauthorizedException refusal = refusal();
+        ServerException refusal = refusal();
         if (refusal != null && route.isEmpty()) {
-            return new UnauthorizedException(call + ": " + refusal.getMessage(), refusal.code());
+            return HoldfastException.ofCode(call + ": " + refusal.getMessage(), refusal.code());
         }
         Set<String> details = new LinkedHashSet<>(List.of(lastError));
         Set<Address> explained = new LinkedHashSet<>();

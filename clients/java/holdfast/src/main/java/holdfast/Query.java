@@ -48,9 +48,7 @@ final class Query extends Call<Query.State> {
     @Override
     void sendTo(Connection connection) {
         received.clear();
-        if (!connection.welcome.has(Welcome.HOLDERS)) {
-            fail(UpgradeNeededException.of(name(), connection.welcome, "questions about holders"));
-        } else if (follows) {
+        if (follows) {
             Frame frame = new Frame(Op.HOLDERS, FOLLOW, keyBytes).u64(after).u32(Time.toMillis(LONG_POLL));
             sendWaiting(connection, frame, SECOND, FOREVER, this::giveUp);
         } else {

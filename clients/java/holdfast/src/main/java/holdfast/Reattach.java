@@ -28,7 +28,7 @@ final class Reattach extends HoldCall {
         if (reply.status == Reply.ERROR || reply.replaced) {
             fail(HoldfastException.of(name(), reply));
         } else if (reply.status != Reply.GRANTED || reply.token != hold.token) {
-            if (reply.status == Reply.GRANTED) { // an older node has made a new grant
+            if (reply.status == Reply.GRANTED) { // another process has reused a caller's ticket
                 Release.decline(core, hold.ticket, reply.token, answered.connection());
             }
             hold.lose(LossReason.DENIED);

@@ -48,7 +48,7 @@ class Release extends Call<Boolean> {
     static void decline(Core core, Ticket ticket, long token, Connection connection) {
         if (ticket.generated) {
             inBackground(core, ticket, token, core.config.releaseRetry());
-        } else if (connection.isOpen() && connection.welcome.has(Welcome.OPTIONS)) {
+        } else if (connection.isOpen()) {
             connection.send(Frame.release(ticket.keyBytes, token).u8(CONDITIONAL), Connection.PROMPT, Request.IGNORE);
         }
     }
@@ -91,8 +91,7 @@ class Release extends Call<Boolean> {
         if (keep <= 0) {
             send(connection, Frame.release(ticket.keyBytes, token));
         } else {
-            Frame frame = Frame.extend(ticket.keyBytes, token, keep);
-            send(connection, connection.welcome.has(Welcome.HOLDERS) ? frame.u8(FINAL) : frame);
+            send(connection, Frame.extend(ticket.keyBytes, token, keep).u8(FINAL));
         }
     }
 

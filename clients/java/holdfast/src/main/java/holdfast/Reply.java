@@ -1,7 +1,6 @@
 package holdfast;
 
 import static holdfast.Time.MILLI;
-import static holdfast.Time.SECOND;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.net.ProtocolException;
@@ -47,7 +46,6 @@ final class Reply {
     private static final int MIN_LENGTH = 8;
     private static final int MAX_LENGTH = 8192;
     private static final int NO_SLOT = 0xFFFF;
-    private static final long OLDER_NODE_GRACE = 5 * SECOND;
 
     final char op;
     final char status;
@@ -199,8 +197,8 @@ final class Reply {
         String http = optionalText(in);
         int hash = http.lastIndexOf(" #");
         String instance = hash < 0 ? "" : http.substring(hash + 2);
-        if (in.remaining() < 8) {
-            return new Welcome(active, name, defaultLease, instance, 0, OLDER_NODE_GRACE, "");
+        if (in.remaining() < 8) { // decoded all the same, so that the node is refused with a reason
+            return new Welcome(active, name, defaultLease, instance, 0, 0, "");
         }
         return new Welcome(active, name, defaultLease, instance, in.getInt(), millis(in), optionalText(in));
     }

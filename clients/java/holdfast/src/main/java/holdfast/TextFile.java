@@ -4,7 +4,6 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.io.IOException;
 import java.io.InputStream;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
@@ -17,7 +16,7 @@ record TextFile(String setting, Path path) {
         path = Checks.notNull(setting, path).toAbsolutePath();
     }
 
-    /** Reads UTF-8, or UTF-16 with a byte order mark, which Windows PowerShell writes. */
+    /** Reads UTF-8 with an optional byte order mark. */
     String read() {
         byte[] bytes;
         try (InputStream in = Files.newInputStream(path)) {
@@ -28,8 +27,7 @@ record TextFile(String setting, Path path) {
         if (bytes.length > MAX_BYTES) {
             throw invalid("the file is larger than 1 MiB");
         }
-        int mark = bytes.length < 2 ? 0 : (bytes[0] & 0xFF) << 8 | (bytes[1] & 0xFF);
-        return trim(new String(bytes, mark == 0xFEFF || mark == 0xFFFE ? StandardCharsets.UTF_16 : UTF_8));
+        return trim(new String(bytes, UTF_8));
     }
 
     IllegalArgumentException invalid(String problem) {

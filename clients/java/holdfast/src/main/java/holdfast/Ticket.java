@@ -40,13 +40,8 @@ final class Ticket {
         bytes = spec.ticket == null ? new byte[BYTES] : spec.ticket;
     }
 
-    /** Returns the features that a node needs to serve the acquire. */
-    int features() {
-        return (spec.value.length > 0 || spec.resize ? Welcome.HOLDERS : 0) | (spec.weight > 1 ? Welcome.WEIGHTS : 0);
-    }
-
     /** Returns the next request for the lock. A wait of 0 is a try. */
-    Frame acquire(long wait, SecureRandom random, boolean withOwner) {
+    Frame acquire(long wait, SecureRandom random) {
         if (++attempt == 1 && generated) {
             random.nextBytes(bytes);
         }
@@ -60,7 +55,7 @@ final class Ticket {
             frame.u16(spec.weight);
         }
         long number = attempt > 1 && generated ? attempt : 0;
-        if (withOwner && spec.owner.length > 0) {
+        if (spec.owner.length > 0) {
             return frame.u64(number).u8(0).u64(0).string(spec.owner); // no options and no epoch
         }
         return number == 0 ? frame : frame.u64(number);
@@ -74,7 +69,7 @@ final class Ticket {
 
     /** Returns a request that finds whatever the ticket still has, and makes its delayed requests void. */
     Frame giveUp(boolean unused) {
-        Frame frame = begin((spec.shared ? SHARED : 0) | TRY | RETRY, 0).u64(LAST_ATTEMPT);
+        Frame frame = new Frame(Op.ACQUIRE, TRY | RETRY, keyBytes).u32(0).u32(0).u16(0).bytes(bytes).u64(LAST_ATTEMPT);
         return unused ? frame.u8(UNUSED) : frame;
     }
 

@@ -20,7 +20,7 @@ final class TokenFile implements Supplier<String> {
                 last = read();
             }
         } catch (IllegalArgumentException ignored) {
-            // The file may be missing or empty while it is replaced.
+            // The file may be missing or invalid while it is replaced.
         }
         return last;
     }
@@ -29,6 +29,9 @@ final class TokenFile implements Supplier<String> {
         String token = file.read();
         if (token.isEmpty()) {
             throw file.invalid("the file is empty");
+        }
+        if (token.contains("\0") || token.contains("\uFFFD")) { // the decoder's replacement for invalid bytes
+            throw file.invalid("the file holds no usable auth token: save the file as UTF-8");
         }
         Checks.utf8(file.setting(), token, 1, Config.MAX_AUTH_TOKEN);
         return token;

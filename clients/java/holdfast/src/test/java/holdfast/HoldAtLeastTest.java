@@ -148,18 +148,6 @@ class HoldAtLeastTest extends TryTestBase {
         }
     }
 
-    /** At a node of version 0.1, every extension replaces the lease. */
-    @Test
-    void firstExtensionAtAnOldNodeAsksForTheWholeLease() throws Exception {
-        try (ScriptedNode node = forgetfulNode()) {
-            node.features = 0;
-            try (Holdfast caller = clientOf(node)) {
-                caller.tryWithLock(key, DEFAULTS.lease(ofMinutes(10)).holdAtLeast(ofMinutes(1)), MUST_NOT_RUN);
-            }
-            assertEquals(ofMinutes(10), ofMillis(node.extensionMillis));
-        }
-    }
-
     @Test
     void interruptOrCloseDuringTheFirstExtensionIsThrown() throws Exception {
         try (ScriptedNode node = forgetfulNode(); Holdfast caller = clientOf(node)) {

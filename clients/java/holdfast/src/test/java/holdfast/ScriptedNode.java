@@ -32,7 +32,7 @@ final class ScriptedNode implements AutoCloseable {
     volatile boolean withholds;
     volatile boolean withholdsWelcomes;
     volatile boolean pongs = true;
-    volatile int features = 3;
+    volatile int features = Welcome.BASELINE | Welcome.LOSSLESS;
     volatile long token = 5;
     volatile int leaseMillis = 600_000;
     volatile int extensionMillis; // what the latest extension has asked for

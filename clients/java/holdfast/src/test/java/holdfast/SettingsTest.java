@@ -1,7 +1,6 @@
 package holdfast;
 
 import static holdfast.testing.Cluster.await;
-import static java.nio.charset.StandardCharsets.UTF_16;
 import static java.time.Duration.ofDays;
 import static java.time.Duration.ofMillis;
 import static java.time.Duration.ofSeconds;
@@ -14,6 +13,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import holdfast.testing.Cluster;
 import java.io.PrintWriter;
 import java.io.StringWriter;
+import java.nio.charset.Charset;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -26,6 +26,7 @@ import org.junit.jupiter.api.function.Executable;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Arguments, environment variables and auth tokens. */
 @Timeout(value = 90, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
@@ -133,7 +134,7 @@ class SettingsTest {
     @Test
     void tokenFileSurvivesARotation() throws Exception {
         Path servers = Files.writeString(files.resolve("server"), SECRET);
-        Path clients = Files.writeString(files.resolve("client"), SECRET + "\r\n", UTF_16);
+        Path clients = Files.writeString(files.resolve("client"), SECRET + "\r\n");
         try (Cluster node = Cluster.single("HOLDFAST_AUTH_TOKEN_FILE=" + servers, "HOLDFAST_JOURNAL=always");
                 Holdfast client = Holdfast.builder()
                         .fromEnv(Map.of("HOLDFAST_ADDRS", node.address(0), "HOLDFAST_AUTH_TOKEN_FILE", clients.toString())).build();
@@ -148,6 +149,14 @@ class SettingsTest {
             node.restartAll();
             grant.extend(ofSeconds(90));
         }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"UTF-16", "UTF-16LE", "ISO-8859-1"})
+    void tokenFileThatIsNotUtf8IsRefused(String charset) throws Exception {
+        Path file = Files.writeString(files.resolve("token"), SECRET + "\u00E9", Charset.forName(charset));
+        Exception error = assertThrows(IllegalArgumentException.class, () -> Holdfast.builder().authTokenFile(file));
+        assertEquals("authTokenFile: the file holds no usable auth token: save the file as UTF-8", error.getMessage());
     }
 
     @Test

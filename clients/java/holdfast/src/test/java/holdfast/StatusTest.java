@@ -9,8 +9,6 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import holdfast.ConnectionStatus.State;
 import holdfast.testing.Cluster;
 import holdfast.testing.Relay;
-import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Queue;
@@ -19,7 +17,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** What a health check and metrics can learn from the client. */
@@ -36,19 +33,6 @@ class StatusTest extends ServerTestBase {
         client.close();
         assertEquals("", client.status().active());
         assertEquals(0, client.status().held());
-    }
-
-    @Test
-    void aRefusalForALateNodeIsNoOutage() throws Exception {
-        InetAddress loopback = InetAddress.getByName("127.0.0.1");
-        try (ServerSocket self = new ServerSocket(0, 1, loopback); ServerSocket late = new ServerSocket(0, 1, loopback);
-                Cluster node = Cluster.single("HOLDFAST_CLUSTER_SECRET=only-for-this-test",
-                        "HOLDFAST_PEERS=n0=127.0.0.1:" + self.getLocalPort() + ",n1=127.0.0.1:" + late.getLocalPort());
-                Holdfast refused = node.builder().build()) {
-            refused.awaitReady(ofSeconds(30));
-            assertThrows(NoActiveException.class, () -> refused.acquire(key, DEFAULTS.value("v").maxWait(ofMillis(1))));
-            assertEquals("n0", refused.status().active());
-        }
     }
 
     @Test
@@ -115,13 +99,12 @@ class StatusTest extends ServerTestBase {
         }
     }
 
-    @ParameterizedTest
-    @CsvSource({"1, '', ''", "2, '', n0", "1, v, n0"})
-    void unavailableNodeIsAnOutageOnlyIfAPlainRequestIsRefused(int weight, String value, String active) throws Exception {
+    @Test
+    void unavailableNodeIsAnOutage() throws Exception {
         try (Relay relay = new Relay(server); Holdfast refused = server.builder().addresses(relay.address()).build()) {
             relay.refuse(key, Reply.UNAVAILABLE, 1);
-            refused.acquire(key, DEFAULTS.slots(2).weight(weight).value(value));
-            assertEquals(active, refused.status().active());
+            refused.acquire(key);
+            assertEquals("", refused.status().active());
         }
     }
 
