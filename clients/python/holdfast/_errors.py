@@ -63,7 +63,7 @@ class MismatchError(ServerError):
 
 
 class UpgradeNeededError(ServerError):
-    """The request needs a feature that some nodes are too old for. The message names them."""
+    """Some nodes are too old for this client or for the request. The message names them."""
 
 
 def server_error(reply: _wire.Reply) -> ServerError:

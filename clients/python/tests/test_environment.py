@@ -76,8 +76,15 @@ class Environment(unittest.TestCase):
 
     def test_token(self) -> None:
         self.assertEqual(config(AUTH_TOKEN=f" {SECRET}\n", AUTH_TOKEN_FILE=" ").auth_token, SECRET)
-        for encoding in "utf-8", "utf-8-sig", "utf-16":
+        for encoding in "utf-8", "utf-8-sig":
             self.assertEqual(config(AUTH_TOKEN_FILE=self.file("token", f"{SECRET}\r\n".encode(encoding))).auth_token, SECRET)
+
+    def test_a_token_file_that_is_not_utf_8_is_refused(self) -> None:
+        message = "HOLDFAST_AUTH_TOKEN_FILE: the file holds no usable auth token: save the file as UTF-8"
+        for encoding in "utf-16", "utf-16-le", "latin-1":
+            with self.subTest(encoding), self.assertRaises(ValueError) as raised:
+                config(AUTH_TOKEN_FILE=self.file("token", f"{SECRET}\xe9".encode(encoding)))
+            self.assertEqual(str(raised.exception), message)
 
     def test_what_turns_tls_on(self) -> None:
         self.assertIsNone(config(TLS="Off").tls)

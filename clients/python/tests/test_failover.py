@@ -12,7 +12,7 @@ from unittest import mock
 
 import holdfast
 from holdfast import _connection, _member, _wire
-from simulated import NOWHERE, Link, Request, SimulatedNode, SimulatedTest
+from simulated import LOSSLESS, NOWHERE, Link, Request, SimulatedNode, SimulatedTest
 
 NODES = "n1=10.0.0.1:7620#a n2=10.0.0.2:7620#b n3=10.0.0.3:7620#c bad=host#d"
 
@@ -54,7 +54,7 @@ class Failover(SimulatedTest):
         return client
 
     def node(self, name: str) -> SimulatedNode:
-        node = SimulatedNode(3, 5000, name)
+        node = SimulatedNode(LOSSLESS, 5000, name)
         self.addCleanup(node.cut_all)
 
         def hook(request: Request) -> bool:
@@ -62,7 +62,7 @@ class Failover(SimulatedTest):
                 return True
             if request.op == "H":
                 role, cluster = "A" if name == self.active else "S", self.clusters[name]
-                SimulatedNode(3, 5000, name, role, self.instances[name], cluster).answer(request)
+                SimulatedNode(LOSSLESS, 5000, name, role, self.instances[name], cluster).answer(request)
                 if request.fields[-1] & _wire.LIST_NODES:
                     request.link.write("N\0", 0, b"", text(self.lists[name]) + (text(cluster) if cluster else b""))
             elif request.op in "ARE" and name != self.active:

@@ -24,19 +24,6 @@ def await_poll(client: holdfast.Client) -> None:
     await_that("a pending request", lambda: any(connection.pending for connection in client.status().connections))
 
 
-def await_upgrade(client: holdfast.Client) -> None:
-    """A new cluster raises its version once all nodes have met."""
-
-    def accepts_values() -> bool:
-        try:
-            with client.lock("version", value="v"):
-                return True
-        except holdfast.UpgradeNeededError:
-            return False
-
-    await_that("the cluster version", accepts_values)
-
-
 class SingleNode(NodeTest):
     def setUp(self) -> None:
         super().setUp()
@@ -149,7 +136,6 @@ class Failover(unittest.TestCase):
         cluster = Cluster(self.enterContext(tempfile.TemporaryDirectory()) if raft else "", **settings)
         self.addCleanup(cluster.end)
         client = self.enterContext(holdfast.Client(cluster.addresses, release_retry=PATIENCE))
-        await_upgrade(client)
         first, second = (client.lock("gpu", slots=2, value=value, lease=600, on_contended=id) for value in "ab")
         first.acquire()
         second.acquire()

@@ -4,7 +4,7 @@ import asyncio
 import itertools
 
 import holdfast
-from simulated import NOWHERE, Request, SimulatedNode, WatchedTest
+from simulated import NOWHERE, Request, WatchedTest
 from test_reconnect import NetworkTest, Server
 
 
@@ -89,7 +89,6 @@ class Redirects(NetworkTest):
 
     async def test_a_standalone_node_is_refused_only_if_a_cluster_leads_to_it(self) -> None:
         target = Server("n2", "b", "")
-        target.intercept("H", SimulatedNode(15, 5000, "n2").answer, times=1000)
         self.servers = {"10.0.0.1": Server("n1", "a", "ours", "n2.test:7620"), "10.0.0.2": target}
         with self.assertRaisesRegex(holdfast.NoActiveError, "standalone"):
             await self.start("n1.test:7620").lock("a").acquire()

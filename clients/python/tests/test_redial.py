@@ -14,7 +14,7 @@ from holdfast import _wire
 from holdfast._connection import Connection
 from holdfast._member import Member
 from holdfast._trip import Trip
-from simulated import Request, SimulatedNode, SimulatedTest
+from simulated import LOSSY, Request, SimulatedNode, SimulatedTest
 from test_reconnect import NetworkTest, Server
 
 NEVER = 86_400  # a reconnect interval that finds no node
@@ -131,7 +131,7 @@ class Redial(SimulatedTest):
         self.assertLess(self.now - began, 1.25)
 
     async def test_waiting_acquires_and_replays_keep_the_reconnect_interval(self) -> None:
-        client, node = await self.connect(features=1, patient=True)
+        client, node = await self.connect(features=LOSSY, patient=True)
         async with client.lock("replayed"):
             pass
         await client.lock("held", lease=3600, auto_extend=True).acquire()

@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import holdfast
 from holdfast._errors import DENIED
-from simulated import NOWHERE, Request, WatchedTest
+from simulated import LOSSY, NOWHERE, Request, WatchedTest
 
 TICKET = b"0123456789abcdef"
 TRY_AND_RETRY = 3
@@ -25,7 +25,7 @@ class Release(WatchedTest):
         self.assertEqual((node.released, self.reported), ([1], ["granted", "released"]))
 
     async def test_delayed_response_does_not_prevent_the_repair_of_a_release(self) -> None:
-        node = await self.hold(features=1)
+        node = await self.hold(features=LOSSY)
         later = self.client.lock("later")
         await later.acquire()
         await self.lock.release()
@@ -45,7 +45,7 @@ class Release(WatchedTest):
         self.assertEqual([request.key for request in node.requests("R")].count(b"jobs"), 2)
 
     async def test_repaired_release_is_repaired_again(self) -> None:
-        node = await self.hold(features=1, wait=0)  # a try, whose ticket is not withdrawn
+        node = await self.hold(features=LOSSY, wait=0)  # a try, whose ticket is not withdrawn
         await self.lock.release()
         node.intercept("R", lambda request: request.reply("N"), times=-1)  # the node may yet lose the release
         for sent, pause in (2, 0.5), (3, 5):  # the second time, the client has to reconnect
@@ -55,7 +55,7 @@ class Release(WatchedTest):
 
     async def test_release_is_repaired_after_a_redirect(self) -> None:
         """All nodes may crash before their journals have the release."""
-        node = await self.hold(features=1, wait=0)
+        node = await self.hold(features=LOSSY, wait=0)
         await self.lock.release()
         link = node.requests("R")[0].link
         link.write("M\0", 0, b"", NOWHERE)

@@ -50,7 +50,7 @@ class Retention(SimulatedTest):
 
         for name, call in calls.items():
             with self.subTest(name):
-                client, _ = await self.connect(features=7)
+                client, _ = await self.connect()
                 reference = await asyncio.create_task(handle_request(call))
                 await asyncio.sleep(2)
                 gc.collect()

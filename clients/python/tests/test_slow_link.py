@@ -16,7 +16,7 @@ from unittest import mock
 
 import holdfast
 from holdfast import _member
-from simulated import Link, SimulatedNode, SimulatedTest
+from simulated import LOSSLESS, Link, SimulatedNode, SimulatedTest
 
 FIRST_BYTE = 1.8  # how long a slow link takes to deliver it
 MAKE_CERTIFICATE = (
@@ -35,7 +35,7 @@ class SlowLink(SimulatedTest):
         self.server_tls.load_cert_chain(f"{folder}/node.crt", f"{folder}/node.key")
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         tls.load_verify_locations(f"{folder}/node.crt")
-        self.node = SimulatedNode(3, 5000)
+        self.node = SimulatedNode(LOSSLESS, 5000)
         self.stalls: list[tuple[int, float]] = []  # for each next dial: after how many bytes it stalls, and for how long
         self.tasks: list[asyncio.Task[Any]] = []
         self.dials = 0
