@@ -243,16 +243,28 @@ func TestUnknownOpsHaveNoFields(t *testing.T) {
 	}
 }
 
-// The HTTP addresses follow the fields that older clients know, and are sent whole or not at all.
+// The HTTP addresses are sent whole or not at all.
 func TestWelcomeWithHTTP(t *testing.T) {
 	welcome := Reply{Op: OpHello, Status: StatusWelcome, Node: []byte("n1")}
-	older := AppendReply(nil, &welcome)
 	for sent, want := range map[string]string{"": "", "[::]:1 http://n1:1": "[::]:1 http://n1:1", strings.Repeat("x", MaxFrameBytes): ""} {
 		welcome.HTTP = []byte(sent)
 		frame := AppendReply(nil, &welcome)
 		var got Reply
-		if _, err := got.Decode(frame); err != nil || string(got.HTTP) != want || !bytes.HasPrefix(frame[4:], older[4:]) {
+		if _, err := got.Decode(frame); err != nil || string(got.HTTP) != want {
 			t.Errorf("%.20q: %q, %v", sent, got.HTTP, err)
+		}
+	}
+}
+
+// A client can name the node that it refuses.
+func TestWelcomeThatEndsBeforeItsFeatures(t *testing.T) {
+	whole := AppendReply(nil, &Reply{Op: OpHello, Status: StatusWelcome, Node: []byte("n1"), Features: Baseline})
+	for _, missing := range []int{featureBytes, 2 + featureBytes} {
+		frame := bytes.Clone(whole[:len(whole)-missing])
+		frame[3] -= byte(missing)
+		var got Reply
+		if _, err := got.Decode(frame); err != nil || string(got.Node) != "n1" || got.Features != 0 {
+			t.Errorf("without %d bytes: node %q, features %d, %v", missing, got.Node, got.Features, err)
 		}
 	}
 }

@@ -40,7 +40,7 @@
 //	E   extend   yes  –      token u64, lease_ms u32, optionally options u8
 //	C   cancel   no   –      target u32: the id of a pending acquire of this connection, not 0
 //	P   ping     no   ECHO   –
-//	Q   holders  yes  below  after u64, wait_ms u32; only with FeatureHolders, and an id other than 0
+//	Q   holders  yes  below  after u64, wait_ms u32; only with an id other than 0
 //
 // Auth is the auth token, or empty. Owner is a label for people who look at the
 // server (host and process), software the client's name and version; both are
@@ -59,7 +59,7 @@
 //	16  CONTENDED  push W to the holder when someone starts to wait for its key
 //	32  RESIZE     slots may differ from the key's; not with SHARED
 //	64  VALUE      a value of at most 256 bytes of UTF-8 is published with the grant
-//	128 WEIGHT     take several slots at once: 1 to 256, and at most slots; only with FeatureWeights
+//	128 WEIGHT     take several slots at once: 1 to 256, and at most slots
 //
 // A holders request has the flags [FlagFollow] and [FlagOwn]. With after other than 0 it is
 // answered when the key's cursor differs from that, or when wait_ms ends.
@@ -76,9 +76,9 @@
 //	op     status  meaning                                     fields
 //	H      A       welcome                                     version u16, role u8 (A active, S standby, J joining), node str,
 //	                                                           active str, max_key u16, default_lease_ms u32, max_lease_ms u32,
-//	                                                           software str, active node str, optionally http str,
-//	                                                           then features u32 (see Features) and grace_ms u32,
-//	                                                           then cluster str (see Reply.Cluster)
+//	                                                           software str, active node str, http str,
+//	                                                           features u32 (see Features) and grace_ms u32,
+//	                                                           optionally cluster str (see Reply.Cluster)
 //	A      A       granted                                     token u64, lease_ms u32: what is left of it, rounded down;
 //	                                                           slot u16 if the grant has one or an epoch follows (65535 = none);
 //	                                                           epoch u64 (optional, 0 = none, see Reply.Epoch);

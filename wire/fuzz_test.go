@@ -88,6 +88,9 @@ func FuzzReplyDecode(f *testing.F) {
 		if n, _ := r.Decode(b); n > 0 {
 			checkReplyRoundTrip(t, &r)
 			_ = r.String()
+			if r.Status == StatusWelcome && r.Op == OpHello && r.Features == 0 {
+				return // it may have ended before fields that are always encoded
+			}
 			if again := AppendReply(nil, &r); !bytes.Equal(again[4:], b[4:len(again)]) {
 				t.Fatalf("%x, sent on as %x", b[:n], again)
 			}
@@ -170,7 +173,7 @@ func FuzzReplyRoundTrip(f *testing.F) {
 			p.Nodes = text1
 		}
 		texts := len(p.Key) + len(p.Message) + len(p.Node) + len(p.Addr) + len(p.Software) + len(p.ActiveNode) + len(p.Nodes)
-		if texts+minWelcomeBytes <= maxBodyBytes {
+		if texts+emptyWelcomeBytes <= maxBodyBytes {
 			checkReplyRoundTrip(t, &p)
 			return
 		}

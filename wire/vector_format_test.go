@@ -200,9 +200,7 @@ func replyFields(r *Reply) *frameFields {
 		f.Version, f.Role, f.Node, f.Active = &r.Version, letterOf(r.Role), stringPtr(r.Node), stringPtr(r.Addr)
 		f.MaxKey, f.DefaultLeaseMS, f.MaxLeaseMS = &r.MaxKey, &r.DefaultLeaseMS, &r.MaxLeaseMS
 		f.Software, f.ActiveNode = stringPtr(r.Software), stringPtr(r.ActiveNode)
-		if r.Features != 0 {
-			f.HTTP, f.Features, f.GraceMS = stringPtr(r.HTTP), &r.Features, &r.GraceMS
-		}
+		f.HTTP, f.Features, f.GraceMS = stringPtr(r.HTTP), &r.Features, &r.GraceMS
 	case kindGranted:
 		f.Token, f.LeaseMS, f.Slot = &r.Token, &r.LeaseMS, slotIf(r.HasSlot, r.Slot)
 	case kindHolders, kindMoreHolders:
