@@ -139,7 +139,7 @@ func (discoveryProbe) finishCall(cl *call) {
 	res.conn.probedAt = 0
 	c.mu.Unlock()
 	switch {
-	case cl.servedByActive() || isKeyNotAllowed(res.err):
+	case cl.servedByActive():
 		c.confirmActive(res.conn)
 	case res.err == nil:
 		c.handleRedirect(res.conn, res.addr, res.node)

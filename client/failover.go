@@ -77,7 +77,7 @@ func (c *Client) successorCandidates(n *conn, pingedAt instant, waiting bool) (o
 type successorProbe struct{ silent *conn }
 
 func (p successorProbe) finishCall(cl *call) {
-	if !cl.servedByActive() && !isKeyNotAllowed(cl.res.err) {
+	if !cl.servedByActive() {
 		return
 	}
 	cl.res.conn.c.confirmActive(cl.res.conn)

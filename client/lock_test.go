@@ -168,7 +168,7 @@ func TestLossIsReportedOnce(t *testing.T) {
 			h.stallScheduler(&h.client.boundLockScheduler)
 			h.ignoreRequests(wire.OpAcquire)
 			h.nodes[0].CutAll()
-			time.Sleep(defaultBindingWindow - 1)
+			time.Sleep(bindingWindow - 1)
 			h.checkErr(l.Err())
 			time.Sleep(time.Nanosecond)
 			h.checkErr(l.Err(), ErrNotHeld)
@@ -222,14 +222,14 @@ func TestReleasedLockStaysReleased(t *testing.T) {
 
 func TestGrantThatArrivesTooLateIsReleased(t *testing.T) {
 	for reason, options := range map[Reason][]AcquireOption{
-		LostExpired:    {WithLease(defaultBindingWindow)},
+		LostExpired:    {WithLease(bindingWindow)},
 		LostConnection: {WithLease(time.Hour), BoundToConnection()},
 	} {
 		inBubble(t, 1, func(h *harness) {
 			r := h.dialReporting()
 			h.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
 				if r.Op == wire.OpAcquire {
-					time.AfterFunc(defaultBindingWindow, func() { c.Reply(r, wire.Reply{Status: wire.StatusGranted, Token: 7, LeaseMS: r.LeaseMS}) })
+					time.AfterFunc(bindingWindow, func() { c.Reply(r, wire.Reply{Status: wire.StatusGranted, Token: 7, LeaseMS: r.LeaseMS}) })
 				}
 				return r.Op == wire.OpAcquire || r.Op == wire.OpPing
 			})

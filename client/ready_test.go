@@ -68,20 +68,6 @@ func TestNodePromotedBetweenTwoResponses(t *testing.T) {
 	})
 }
 
-// Ready succeeds even if the auth token does not allow the probe's key.
-func TestReadyWithALimitedToken(t *testing.T) {
-	inBubble(t, 1, func(h *harness) {
-		h.nodes[0].SetRole(wire.RoleStandby, "", "")
-		h.dial()
-		h.nodes[0].SetHook(onFirstRequest(wire.OpRelease, func(c *fakeserver.Conn, r *wire.Request) {
-			c.Reply(r, wire.Reply{Status: wire.StatusError, Code: wire.CodeNotAllowed, Message: []byte("no")})
-		}))
-		if err := h.client.Ready(h.Context()); err != nil {
-			h.Error(err)
-		}
-	})
-}
-
 func TestStatus(t *testing.T) {
 	inBubble(t, 2, func(h *harness) {
 		h.dial()

@@ -7,7 +7,7 @@ import (
 )
 
 // noActiveError lists the nodes that were tried. It matches ErrNoActive, and also ErrUnauthorized
-// if every node refused the client.
+// or ErrUpgradeNeeded if every node refused the client or is too old.
 type noActiveError struct {
 	tried         string
 	hasNodeReason bool  // tried quotes why a node does not serve

@@ -71,7 +71,7 @@ func (c *Cleanup[T]) ReleaseEnded(outcome Outcome) Step {
 // LookupEnded records the outcome of the lookup that was sent at sent.
 func (c *Cleanup[T]) LookupEnded(outcome Outcome, sent T) Step {
 	switch {
-	case outcome != Undecided && sent < c.sentAt: // an older node may still grant the later one
+	case outcome != Undecided && sent < c.sentAt: // the later one may yet find a grant
 		return Wait
 	case outcome != Decided:
 		return Try

@@ -115,7 +115,7 @@ func TestCleanupLeavesNothingInAnyHistory(t *testing.T) {
 	t.Log(len(seen), "states")
 }
 
-// An older node grants a free key to a lookup, so nothing else ends a cleanup while one is in flight.
+// A lookup may find a grant, so nothing else ends a cleanup while one is in flight.
 func TestCleanupWaitsForItsLatestLookup(t *testing.T) {
 	for _, firstAnswered := range []bool{false, true} {
 		c := Cleanup[instant]{AcquirePending: true}

@@ -6,5 +6,9 @@ import "strings"
 // dependency that package client must not have.
 type Decoder func(content []byte) string
 
-// UTF8 is the Decoder for UTF-8 with an optional byte order mark.
-func UTF8(content []byte) string { return strings.TrimPrefix(string(content), "\ufeff") }
+var newlineNormalizer = strings.NewReplacer("\r\n", "\n", "\r", "\n")
+
+// UTF8 is the Decoder for UTF-8 with an optional byte order mark and any line ending.
+func UTF8(content []byte) string {
+	return newlineNormalizer.Replace(strings.TrimPrefix(string(content), "\ufeff"))
+}

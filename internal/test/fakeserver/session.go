@@ -32,7 +32,7 @@ func (t *Table) handle(c *Conn, r *wire.Request) {
 	case wire.OpCancel:
 		s.cancelID = r.ID
 	}
-	cmd := c.s.commandFor(*r)
+	cmd := commandFor(*r)
 	cmd.Session = s.id
 	t.run(cmd)
 }

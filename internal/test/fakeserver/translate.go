@@ -6,8 +6,8 @@ import (
 	"holdfast/wire"
 )
 
-// commandFor translates r.
-func (s *Server) commandFor(r wire.Request) (cmd locks.Command) {
+// commandFor translates r for the lock table.
+func commandFor(r wire.Request) (cmd locks.Command) {
 	if r.Op == wire.OpCancel {
 		return locks.Command{Op: locks.OpCancel, Ref: uint64(r.Target)}
 	}
