@@ -35,6 +35,11 @@ var connectFaults = map[string]fault{
 		},
 	},
 
+	"accepts a node without OPTIONS": acceptsNodeWithout(wire.FeatureOptions),
+	"accepts a node without HOLDERS": acceptsNodeWithout(wire.FeatureHolders),
+	"accepts a node without WEIGHTS": acceptsNodeWithout(wire.FeatureWeights),
+	"accepts a node without OWNERS":  acceptsNodeWithout(wire.FeatureOwners),
+
 	"keeps one connection to a single address": {
 		mustFail: []string{"1 a single address", "2 round-robin"}, mayFail: []string{"1 one of two", "4 ", "5 ", "6 ", "7 ", "8 ", "1 locks"},
 		onDial: func(s *faultInjector, ctx context.Context, addr string) error {
@@ -154,4 +159,12 @@ var connectFaults = map[string]fault{
 			}
 		},
 	},
+}
+
+// acceptsNodeWithout returns the fault of a client that does not check a welcome for feature.
+func acceptsNodeWithout(feature wire.Features) fault {
+	return fault{
+		mustFail: []string{"3 nodes that lack a feature"},
+		onReply:  alterWelcome(func(w *wire.Reply) { w.Features |= feature }),
+	}
 }

@@ -4,15 +4,16 @@ import "slices"
 
 // Rules returns all rules, ordered by behaviour number.
 //
-// A client that passed a released suite must keep passing. So a new rule is required only if a
-// client that fails it is unsafe or breaks what it announces; any other is recommended.
+// Every rule whose failure can give a key two holders is required, and so is one about what a client
+// announces. Of the others, those about orphans and slow failovers may be only recommended.
 func Rules() []Rule {
 	required := slices.Concat(
 		driverRules, connectionRules, connSelectionRules, pipeliningRules, redirectRules, dropRules, releaseRules, cancelRules, leaseRules, extendRules, pingRules,
 		extendOrderingRules, boundRules, replacementRules, ticketRules, replayRules, challengeRules, foreignNodeRules, holdersRules, weightRules,
+		oldNodeRules, foreignRedirectRules, conflictRules,
 	)
 	recommended := slices.Concat(
-		echoRules, attemptRules, inDoubtRules, abandonedRules, unansweredRules, nodeListRules, foreignRedirectRules, frozenNodeRules, conflictRules, redialRules,
+		echoRules, attemptRules, inDoubtRules, abandonedRules, unansweredRules, nodeListRules, frozenNodeRules, redialRules,
 	)
 	var rules []Rule
 	for i, s := range slices.Concat(required, recommended) {

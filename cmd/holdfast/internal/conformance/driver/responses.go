@@ -6,6 +6,7 @@ import (
 
 	"holdfast/client"
 	"holdfast/cmd/holdfast/internal/conformance/lines"
+	"holdfast/wire"
 )
 
 // respond sends the response to command id: success if err is nil, otherwise the error.
@@ -22,6 +23,8 @@ func (s *session) respondError(id int, err error) {
 	resp := &lines.Response{ID: id, Error: errorName(err), Message: err.Error()}
 	if se := (*client.ServerError)(nil); errors.As(err, &se) {
 		resp.Code = int(se.Code)
+	} else if errors.Is(err, client.ErrUpgradeNeeded) {
+		resp.Code = int(wire.CodeUpgradeNeeded)
 	}
 	s.writeLine(resp)
 }
@@ -47,6 +50,7 @@ var errorNames = [...]struct {
 	{context.Canceled, lines.ErrCancelled},
 	{client.ErrClosed, lines.ErrClosed},
 	{client.ErrUnauthorized, lines.ErrUnauthorized},
+	{client.ErrUpgradeNeeded, lines.ErrServer},
 	{client.ErrMismatch, lines.ErrMismatch},
 	{client.ErrNotAcquired, lines.ErrNotAcquired},
 	{client.ErrNoActive, lines.ErrNoActive},
