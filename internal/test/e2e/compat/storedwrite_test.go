@@ -1,0 +1,189 @@
+//go:build linux && stored
+
+package compat
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"holdfast/internal/test/harness"
+)
+
+// TestWriteStoredSet has a release's programs write its archive in testdata/stored. tools/stored.sh runs it.
+func TestWriteStoredSet(t *testing.T) {
+	requireUnknownDowntime(t)
+	for index, v := range releases {
+		runParallel(t, v.name, func(t *testing.T) {
+			w := &setWriter{t: t, release: v, index: index, set: storedSet(t.TempDir())}
+			for name, sig := range map[string]syscall.Signal{"stopped": syscall.SIGTERM, "killed": syscall.SIGKILL} {
+				w.writeSingleNode("single-"+name, sig)
+				if v.hasRaft() {
+					w.writeCluster("raft-"+name, sig, raftMode)
+				}
+			}
+			w.writeCluster("priority", syscall.SIGKILL, ackMode, journalAlways)
+			if v.hasRaft() {
+				w.writeCheckpoint("raft-checkpoint")
+			}
+			if v.hasTicketOutcomes() {
+				w.writeDeliveries("priority-deliveries", ackMode, journalAlways)
+				w.writeDeliveries("raft-deliveries", raftMode)
+			}
+			w.writeFences()
+			if index >= sinceSetup {
+				w.writeSetup()
+			}
+			pack(t, w.set, v.name)
+		})
+	}
+}
+
+// requireUnknownDowntime makes sure that no later start can tell how old the data is. Its leases and
+// waits then resume, at any date and on any boot.
+func requireUnknownDowntime(t *testing.T) {
+	if id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id"); len(id) > 0 {
+		t.Fatal("the boot ID is visible: run tools/stored.sh")
+	}
+	if state, err := unix.Adjtimex(&unix.Timex{}); err == nil && state != unix.TIME_ERROR {
+		t.Fatal("the clock is synchronized: use a virtual machine without NTP")
+	}
+}
+
+// pack makes a sparse copy first, because Raft logs are preallocated.
+func pack(t *testing.T, set storedSet, name string) {
+	sparse := filepath.Join(t.TempDir(), "sparse")
+	mustRun(t, ".", "cp", "-a", "--sparse=always", string(set), sparse)
+	mustRun(t, ".", "tar", "-cJf", storedArchive(name), "--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0", "-C", sparse, ".")
+}
+
+type setWriter struct {
+	t         *testing.T
+	release   version
+	index     int // of the release in tools/released
+	set       storedSet
+	usedHosts int
+}
+
+// hosts returns addresses that no other installation has, outside the range of harness.ReserveHost.
+func (w *setWriter) hosts(count int) (hosts []string) {
+	for range count {
+		w.usedHosts++
+		hosts = append(hosts, fmt.Sprintf("127.254.%d.%d", w.index, w.usedHosts))
+	}
+	return hosts
+}
+
+func (w *setWriter) newInstallation(name string, size int, settings ...string) *installation {
+	if err := os.MkdirAll(w.set.path(name, "n1"), 0o700); err != nil {
+		w.t.Fatal(err)
+	}
+	if size > 1 {
+		settings = append(settings, clusterSecret)
+	}
+	return &installation{Hosts: w.hosts(size), Settings: settings, Locks: expectedLocks{}}
+}
+
+func (w *setWriter) start(nodes []*node, extraEnv ...string) {
+	startNodes(nodes, w.release, extraEnv...)
+	awaitClusterVersion(nodes, w.release.maxClusterVersion())
+}
+
+// finish stops the nodes and describes them.
+func (w *setWriter) finish(name string, in *installation, nodes []*node, sig syscall.Signal) {
+	nodes[0].post(http.StatusOK, "/v1/acquire?key=barrier") // returns only after the earlier waiters are durable
+	if len(nodes) > 1 && w.release.hasClusterID() {
+		in.ClusterID = awaitStoredClusterID(nodes)
+	}
+	w.describe(name, in, nodes, sig)
+}
+
+func (w *setWriter) describe(name string, in *installation, nodes []*node, sig syscall.Signal) {
+	stopNodes(nodes, sig)
+	for _, n := range nodes {
+		in.TokenMarks = append(in.TokenMarks, n.tokenMark())
+	}
+	text, err := json.Marshal(in)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	writeFile(w.t, w.set.path(name, "installation.json"), text)
+}
+
+// writeSingleNode leaves locks both in the journal's snapshot and in its later events.
+func (w *setWriter) writeSingleNode(name string, sig syscall.Signal) {
+	in := w.newInstallation(name, 1, journalAlways)
+	tokens := w.set.path(name, "n1", "tokens")
+	in.AuthToken = mustRun(w.t, ".", w.release.cliPath(), "token", "ops", "--scope", "operate", "--file", tokens)
+	in.BuildToken = mustRun(w.t, ".", w.release.cliPath(), "token", "ci", "--scope", "lock", "--prefix", "build/", "--file", tokens)
+	nodes := in.nodes(w.t, w.set.path(name))
+	w.start(nodes)
+	nodes[0].populateLocks(in.Locks, "snapshot/")
+	if w.release.splitsKeys() {
+		nodes[0].populateCrowd(in.Locks)
+	}
+	stopNodes(nodes, sig)
+	w.start(nodes)
+	nodes[0].populateLocks(in.Locks, "events/")
+	w.finish(name, in, nodes, sig)
+}
+
+// writeCluster leaves locks in the events of the journals or Raft logs.
+func (w *setWriter) writeCluster(name string, sig syscall.Signal, settings ...string) {
+	in := w.newInstallation(name, 3, settings...)
+	nodes := in.nodes(w.t, w.set.path(name))
+	w.start(nodes)
+	nodes[0].populateLocks(in.Locks, "events/")
+	w.finish(name, in, nodes, sig)
+}
+
+// writeDeliveries needs an installation of its own, because its short grace would end other waiters.
+func (w *setWriter) writeDeliveries(name string, settings ...string) {
+	in := w.newInstallation(name, 3, settings...)
+	nodes := in.nodes(w.t, w.set.path(name))
+	w.start(nodes, shortGrace)
+	nodes[0].populateDeliveries(in.Locks)
+	w.finish(name, in, nodes, syscall.SIGKILL)
+}
+
+// writeCheckpoint turns journals into a Raft log, because otherwise a checkpoint takes megabytes of entries.
+func (w *setWriter) writeCheckpoint(name string) {
+	in := w.newInstallation(name, 3, raftMode)
+	nodes := in.nodes(w.t, w.set.path(name))
+	w.start(nodes, "HOLDFAST_CLUSTER_MODE=priority", ackMode, journalAlways)
+	nodes[0].populateLocks(in.Locks, "checkpoint/")
+	if w.release.splitsKeys() {
+		nodes[0].populateCrowd(in.Locks)
+	}
+	stopNodes(nodes, syscall.SIGTERM)
+	w.start(nodes)
+	harness.Poll(w.t, "the journals to be set aside", func() bool { // so that only the Raft logs have the locks
+		return !slices.ContainsFunc(nodes, func(n *node) bool { return exists(filepath.Join(n.dataDir, "journal")) })
+	})
+	w.finish(name, in, nodes, syscall.SIGTERM)
+}
+
+func (w *setWriter) writeFences() {
+	source := readFile(w.t, "testdata/fence/write.go")
+	if !w.release.hasSource("client/fence/envelope.go") {
+		source = bytes.ReplaceAll(source, []byte(`, "envelope": fence.UpdateEnvelope`), nil)
+	}
+	program := filepath.Join(w.t.TempDir(), "write.go")
+	writeFile(w.t, program, source)
+	writeFile(w.t, w.set.path("fence.json"), []byte(mustRun(w.t, w.release.sourceDir, "go", "run", program)))
+}
+
+func (w *setWriter) writeSetup() {
+	dir, hosts := w.set.path("setup"), w.hosts(3)
+	mustRun(w.t, ".", w.release.cliPath(), "setup", dir, "n1="+hosts[0], "n2="+hosts[1], "n3="+hosts[2])
+	env := filepath.Join(dir, "admin.env")
+	writeFile(w.t, env, bytes.ReplaceAll(readFile(w.t, env), []byte(dir), []byte(storedSetupDir)))
+}

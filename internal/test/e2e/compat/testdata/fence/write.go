@@ -1,0 +1,38 @@
+// This program prints what the package fence stores: its table, and objects with the fencing token 20.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"log"
+	"os"
+
+	"holdfast/client/fence"
+)
+
+type store map[string]fence.Object
+
+func (s store) Get(_ context.Context, name string) (fence.Object, error) { return s[name], nil }
+
+func (s store) Put(_ context.Context, name string, o fence.Object) error {
+	o.Version += "+"
+	s[name] = o
+	return nil
+}
+
+type updateFunc func(context.Context, fence.Store, string, uint64, func([]byte) ([]byte, error)) error
+
+func main() {
+	objects := store{}
+	for name, update := range map[string]updateFunc{"plain": fence.Update, "envelope": fence.UpdateEnvelope} {
+		for _, token := range []uint64{10, 20} {
+			err := update(context.Background(), objects, name, token, func(old []byte) ([]byte, error) { return append(old, "line\n"...), nil })
+			if err != nil {
+				log.Fatal(err)
+			}
+		}
+	}
+	if err := json.NewEncoder(os.Stdout).Encode(map[string]any{"Table": fence.CreateTable, "Objects": objects}); err != nil {
+		log.Fatal(err)
+	}
+}
