@@ -73,9 +73,9 @@ func TestChartSettings(t *testing.T) {
 	const host = "holdfast-0.holdfast-nodes.locks.svc"
 	for _, c := range []struct{ values, setting, want string }{
 		{"", "ADVERTISE_HTTP", "http://" + host + ":7621"},
-		{"tls.existingSecret=certs", "ADVERTISE_NATIVE", ""}, // a released certificate has only the short names
-		{"tls.existingSecret=certs", "ADVERTISE_HTTP", ""},
-		{"tls.existingSecret=certs,tls.namespacedNames=true", "ADVERTISE_HTTP", "https://" + host + ":7621"},
+		{"tls.existingSecret=certs", "ADVERTISE_NATIVE", host + ":7620"},
+		{"tls.existingSecret=certs", "ADVERTISE_HTTP", "https://" + host + ":7621"},
+		{"tls.namespacedNames=false", "ADVERTISE_HTTP", "http://" + host + ":7621"}, // as --reuse-values passes it on from 0.2.6
 		{"env.HOLDFAST_NATIVE_ADDR=[::]:7000", "ADVERTISE_NATIVE", host + ":7000"},
 		{"env.HOLDFAST_ADVERTISE_NATIVE=mine", "ADVERTISE_NATIVE", "mine"},
 		{"env.HOLDFAST_ADVERTISE_HTTP=mine", "ADVERTISE_HTTP", "mine"},

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// installReleased installs the chart and the image of releasedCommit.
+// installReleased installs the chart and the image of the previous release.
 func (ns *namespace) installReleased(values string) {
 	ns.run("helm install holdfast released/deploy/helm/holdfast --set image=" + releasedImage + "," + smallRequests + "," + values)
 	ns.awaitRollout()
@@ -35,21 +35,16 @@ func (ns *namespace) awaitService() {
 	ns.await("kubectl exec client -- holdfast run probe --try --addr http://holdfast:7621 -- sh -c true")
 }
 
-// A released installation with TLS keeps working with its certificate, which has only the short names.
-// It can then move to the names with the namespace as the manual says.
+// A released installation whose certificate has only the short names renews it, and then upgrades.
 func testUpgradeWithTLS(ns *namespace) {
 	ns.createCA()
 	issue := ns.manual("subjectAltName")
 	ns.run(strings.Replace(issue, "\n", "\nnames='DNS:holdfast,DNS:*.holdfast-nodes'\n", 1))
 	ns.installReleased("tls.existingSecret=holdfast-tls")
 	ns.startClient(clientOptions{addresses: "holdfast", tls: true}) // needs the redirects
-	finish := ns.observe("upgrade with TLS, renewal and namespaced names")
-	ns.upgrade("image=" + currentImage)
-	for n := range 3 {
-		ns.run(fmt.Sprintf("kubectl exec client -- holdfast run k --try --addr holdfast-%d.holdfast-nodes -- sh -c true", n))
-	}
+	finish := ns.observe("renewal and upgrade with TLS")
 	ns.run(issue)
-	ns.upgrade("tls.namespacedNames=true")
+	ns.upgrade("image=" + currentImage)
 	finish()
 	for address := range strings.SplitSeq(ns.addresses(ns.domain()), ",") {
 		ns.run("kubectl exec client -- holdfast run k --try --addr " + address + " -- sh -c true")

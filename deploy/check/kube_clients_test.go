@@ -96,7 +96,7 @@ func testTLSClients(ns *namespace) {
 	needOwnCluster(ns.t, "runs clients in the cluster's network")
 	ns.createCA()
 	ns.runManual("subjectAltName")
-	ns.runManual("tls.namespacedNames=true")
+	ns.runManual("tls.existingSecret=holdfast-tls")
 	ns.awaitRollout()
 	repo := absolutePath(ns.t, repoRoot)
 	writeFile(ns.t, ns.dir+"/clients.sh", `

@@ -31,9 +31,6 @@ tls:
   # The certificate must be valid for NAME, NAME.NAMESPACE.svc, *.NAME-nodes.NAMESPACE.svc and each pod's short name:
   # NAME-0.NAME-nodes, NAME-1.NAME-nodes and so on. Python, JavaScript and curl reject a wildcard for the short names.
   existingSecret: ""
-  # Redirect clients to the names with the namespace, which clients in other namespaces need. Set it once the
-  # certificate has those names. Without TLS they are always used.
-  namespacedNames: false
 
 # required: a pod stays pending rather than share a machine with another. preferred: pods may share one.
 antiAffinity: required

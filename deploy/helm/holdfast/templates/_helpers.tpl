@@ -55,11 +55,6 @@
 {{ if .Values.tls.existingSecret }}https{{ else }}http{{ end }}
 {{- end }}
 
-{{/* Not empty if the nodes advertise names with the namespace. */}}
-{{- define "holdfast.namespacedNames" -}}
-{{ if or .Values.tls.namespacedNames (not .Values.tls.existingSecret) }}true{{ end }}
-{{- end }}
-
 {{/* These names have no namespace, and must stay so: a change would discard the stored cluster ID. */}}
 {{- define "holdfast.peers" -}}
 {{- $name := include "holdfast.name" . }}

@@ -55,7 +55,6 @@ spec:
       env:
         - name: HOLDFAST_NODE
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
-        {{- if include "holdfast.namespacedNames" . }}
         # Redirects must work from every namespace. With TLS, the certificate needs these names.
         - name: _HOLDFAST_NAMESPACE
           valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
@@ -66,7 +65,6 @@ spec:
         {{- end }}
         {{- if not $env.HOLDFAST_ADVERTISE_HTTP }}
         - {name: HOLDFAST_ADVERTISE_HTTP, value: "{{ include "holdfast.scheme" . }}://{{ $host }}:7621"}
-        {{- end }}
         {{- end }}
         - name: HOLDFAST_PEERS
           value: >-
