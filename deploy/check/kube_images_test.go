@@ -8,16 +8,14 @@ import (
 )
 
 const (
-	currentImage = "registry.example/holdfast:0.2.6" // the name in the manual
-	nextImage    = "registry.example/holdfast:next"  // the same, to cause a rollout
-	workerImage  = "registry.example/worker:1"       // the CLI, a shell, the observer and the programs of the manual's examples
-
-	releasedCommit = "7492e962"
-	releasedImage  = "registry.example/holdfast:0.2.1"
+	currentImage  = "registry.example/holdfast:0.3.0"    // the name in the manual
+	nextImage     = "registry.example/holdfast:next"     // the same, to cause a rollout
+	workerImage   = "registry.example/worker:1"          // the CLI, a shell, the observer and the programs of the manual's examples
+	releasedImage = "registry.example/holdfast:previous" // the last release in tools/released
 )
 
 // buildClusterImages returns the path of an archive with all images. Its directory also has bin, with
-// the CLI and Helm, and released, a checkout of releasedCommit.
+// the CLI and Helm, and released, a checkout of the previous release.
 func buildClusterImages(t *testing.T) string {
 	if err := buildImage(); err != nil {
 		t.Fatal(err)
@@ -39,9 +37,9 @@ func buildClusterImages(t *testing.T) string {
 		build() { printf '%s\n' "${@:3}" >"$2/Dockerfile" && docker build -q -t "$1" "$2"; }
 
 		mkdir released old worker pause
-		git -C "$repo" archive `+releasedCommit+` | tar -x -C released
-		go -C released build -ldflags '-X main.version=v0.2.1' -o ../old/holdfastd ./cmd/server
-		go -C released build -ldflags '-X main.version=v0.2.1' -o ../old/holdfast ./cmd/holdfast
+		git -C "$repo" archive "$(tail -n 1 "$repo/tools/released")" | tar -x -C released
+		go -C released build -ldflags "-X main.version=v$(cat released/VERSION)" -o ../old/holdfastd ./cmd/server
+		go -C released build -ldflags "-X main.version=v$(cat released/VERSION)" -o ../old/holdfast ./cmd/holdfast
 		build `+releasedImage+` old 'FROM `+imageName+`' 'COPY holdfast holdfastd /bin/'
 
 		go -C "$repo" build -o "$PWD/worker/leader" ./examples/leader

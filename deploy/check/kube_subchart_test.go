@@ -38,13 +38,13 @@ holdfast:
 	ns.wantRefusal("helm upgrade "+parent+" ./shop -f values.yaml --set holdfast.nameOverride=locks", "would replace it")
 }
 
-// A released installation as a subchart has its parent's name, and keeps it.
+// A subchart that has its parent's name, as charts before 0.2.2 gave it, keeps that name.
 func testUpgradeAsSubchart(ns *namespace) {
 	ns.release = "shop"
 	const values = " --set holdfast." + smallRequests + ",holdfast.image="
 	ns.run(`mkdir -p shop/charts && cp -r released/deploy/helm/holdfast shop/charts/
 		echo '{apiVersion: v2, name: shop, version: 1.0.0}' >shop/Chart.yaml
-		helm install shop ./shop` + values + releasedImage)
+		helm install shop ./shop --set holdfast.fullnameOverride=shop` + values + releasedImage)
 	ns.awaitRollout()
 	ns.startClient(clientOptions{addresses: ns.addresses("")})
 	finish := ns.observe("upgrade as a subchart")
