@@ -6,6 +6,7 @@
 set -euo pipefail
 
 needed=( # command:package
+    xz:xz-utils
     gcc:gcc # the race detector links with it
     git:git # the version in the binaries
     chromium:chromium # the dashboard's tests look at its pages in it

@@ -6,4 +6,4 @@ set -eu
 cd "$(dirname "$0")/.."
 exec unshare --map-root-user --mount sh -ec '
     mount --bind /dev/null /proc/sys/kernel/random/boot_id
-    exec go test -count=1 -tags stored -run TestWriteStoredSet ./internal/test/e2e/compat'
+    exec go test -count=1 ./internal/test/e2e/compat -run TestWriteStoredSet -keep-set'

@@ -14,7 +14,7 @@ import (
 )
 
 // linuxScripts make releases, take measurements or copy this machine's programs into an image.
-var linuxScripts = []string{"builder.sh", "gomodules.sh", "manpages.sh", "manual.sh", "maven.sh", "release.sh", "client.sh", "measuring.sh", "replication.sh", "sync.sh"}
+var linuxScripts = []string{"builder.sh", "gomodules.sh", "manpages.sh", "manual.sh", "maven.sh", "release.sh", "stored.sh", "client.sh", "measuring.sh", "replication.sh", "sync.sh"}
 
 // notOnAMac matches what make 3.81, bash 3.2 and the BSD tools lack.
 var notOnAMac = regexp.MustCompile(strings.Join([]string{

@@ -19,8 +19,8 @@ var (
 	ownStage     = slices.Concat(typeChecks, scriptSuites, javaBuilds, javaSuites, javaReleases)
 )
 
-// compatBuilds lists the tests of compat that build the releases and compare APIs.
-var compatBuilds = []string{"TestJavaProgramsCompile", "TestGoAPI", "TestJavaAPI", "TestTypeScriptStandIns", "TestOpenAPISchemas"}
+// compatBuilds lists the tests of compat that build the previous release and compare APIs.
+var compatBuilds = []string{"TestJavaProgramsCompile", "TestGoAPI", "TestJavaAPI", "TestTypeScriptAPI", "TestOpenAPISchemas"}
 
 // The stages that both tiers have.
 var (

@@ -32,7 +32,7 @@ func readProcedure(t *testing.T, page, begin, end string) *procedure {
 	if end == "" {
 		end = "\n#"
 	}
-	whole, err := os.ReadFile("../../../../docs/running/" + page)
+	whole, err := os.ReadFile(repoRoot + "/docs/running/" + page)
 	_, rest, begins := strings.Cut(string(whole), begin)
 	text, _, ends := strings.Cut(rest+"\n#", end)
 	if !begins || !ends {

@@ -111,10 +111,10 @@ func (s *site) stopAll() {
 	}
 }
 
-// startWithLocks starts every machine, and takes locks at the highest cluster version.
+// startWithLocks starts every machine and takes locks.
 func (s *site) startWithLocks() {
 	s.startAll()
-	awaitClusterVersion(s.nodes(), s.old.maxClusterVersion())
+	awaitClusterVersion(s.nodes(), s.old.clusterVersion)
 	s.machines[0].populateLocks(s.locks, "kept/")
 }
 

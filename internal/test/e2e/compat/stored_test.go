@@ -70,7 +70,7 @@ func testInstallation(t *testing.T, set storedSet, name string) {
 	active := nodes[0]
 	start := func() {
 		startNodes(nodes, currentVersion)
-		awaitClusterVersion(nodes, currentVersion.maxClusterVersion())
+		awaitClusterVersion(nodes, currentVersion.clusterVersion)
 		active.expectLocks(in.Locks)
 		if in.ClusterID != "" {
 			expectClusterID(nodes, in.ClusterID)

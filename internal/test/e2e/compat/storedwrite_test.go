@@ -1,10 +1,11 @@
-//go:build linux && stored
+//go:build linux
 
 package compat
 
 import (
 	"bytes"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"net/http"
 	"os"
@@ -18,33 +19,32 @@ import (
 	"holdfast/internal/test/harness"
 )
 
-// TestWriteStoredSet has a release's programs write its archive in testdata/stored. tools/stored.sh runs it.
+var keepStoredSet = flag.Bool("keep-set", false, "add the set of TestWriteStoredSet to testdata/stored; tools/stored.sh sets it")
+
+// The previous release writes a stored set. The full tier discards it, and only shows that the writer still works.
 func TestWriteStoredSet(t *testing.T) {
-	requireUnknownDowntime(t)
-	for index, v := range releases {
-		runParallel(t, v.name, func(t *testing.T) {
-			w := &setWriter{t: t, release: v, index: index, set: storedSet(t.TempDir())}
-			for name, sig := range map[string]syscall.Signal{"stopped": syscall.SIGTERM, "killed": syscall.SIGKILL} {
-				w.writeSingleNode("single-"+name, sig)
-				if v.hasRaft() {
-					w.writeCluster("raft-"+name, sig, raftMode)
-				}
-			}
-			w.writeCluster("priority", syscall.SIGKILL, ackMode, journalAlways)
-			if v.hasRaft() {
-				w.writeCheckpoint("raft-checkpoint")
-			}
-			if v.hasTicketOutcomes() {
-				w.writeDeliveries("priority-deliveries", ackMode, journalAlways)
-				w.writeDeliveries("raft-deliveries", raftMode)
-			}
-			w.writeFences()
-			if index >= sinceSetup {
-				w.writeSetup()
-			}
-			pack(t, w.set, v.name)
-		})
+	harness.FullTier(t)
+	t.Parallel()
+	archive := filepath.Join(t.TempDir(), "set.tar.xz")
+	if *keepStoredSet {
+		requireUnknownDowntime(t)
+		archive = storedArchive(previous.name)
 	}
+	if exists(archive) {
+		t.Fatalf("release %s already has its set", previous.name)
+	}
+	w := &setWriter{t: t, set: storedSet(t.TempDir())}
+	w.writeSingleNode("single-stopped", syscall.SIGTERM)
+	w.writeSingleNode("single-killed", syscall.SIGKILL)
+	w.writeCluster("priority", syscall.SIGKILL, ackMode, journalAlways)
+	w.writeCluster("raft-stopped", syscall.SIGTERM, raftMode)
+	w.writeCluster("raft-killed", syscall.SIGKILL, raftMode)
+	w.writeCheckpoint("raft-checkpoint")
+	w.writeDeliveries("priority-deliveries", ackMode, journalAlways)
+	w.writeDeliveries("raft-deliveries", raftMode)
+	w.writeFences()
+	w.writeSetup()
+	pack(t, w.set, archive)
 }
 
 // requireUnknownDowntime makes sure that no later start can tell how old the data is. Its leases and
@@ -59,16 +59,14 @@ func requireUnknownDowntime(t *testing.T) {
 }
 
 // pack makes a sparse copy first, because Raft logs are preallocated.
-func pack(t *testing.T, set storedSet, name string) {
+func pack(t *testing.T, set storedSet, archive string) {
 	sparse := filepath.Join(t.TempDir(), "sparse")
 	mustRun(t, ".", "cp", "-a", "--sparse=always", string(set), sparse)
-	mustRun(t, ".", "tar", "-cJf", storedArchive(name), "--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0", "-C", sparse, ".")
+	mustRun(t, ".", "tar", "-cJf", archive, "--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0", "-C", sparse, ".")
 }
 
 type setWriter struct {
 	t         *testing.T
-	release   version
-	index     int // of the release in tools/released
 	set       storedSet
 	usedHosts int
 }
@@ -77,7 +75,7 @@ type setWriter struct {
 func (w *setWriter) hosts(count int) (hosts []string) {
 	for range count {
 		w.usedHosts++
-		hosts = append(hosts, fmt.Sprintf("127.254.%d.%d", w.index, w.usedHosts))
+		hosts = append(hosts, fmt.Sprintf("127.254.%d.%d", len(releasedCommits)-1, w.usedHosts))
 	}
 	return hosts
 }
@@ -93,20 +91,16 @@ func (w *setWriter) newInstallation(name string, size int, settings ...string) *
 }
 
 func (w *setWriter) start(nodes []*node, extraEnv ...string) {
-	startNodes(nodes, w.release, extraEnv...)
-	awaitClusterVersion(nodes, w.release.maxClusterVersion())
+	startNodes(nodes, previous, extraEnv...)
+	awaitClusterVersion(nodes, previous.clusterVersion)
 }
 
 // finish stops the nodes and describes them.
 func (w *setWriter) finish(name string, in *installation, nodes []*node, sig syscall.Signal) {
 	nodes[0].post(http.StatusOK, "/v1/acquire?key=barrier") // returns only after the earlier waiters are durable
-	if len(nodes) > 1 && w.release.hasClusterID() {
+	if len(nodes) > 1 {
 		in.ClusterID = awaitStoredClusterID(nodes)
 	}
-	w.describe(name, in, nodes, sig)
-}
-
-func (w *setWriter) describe(name string, in *installation, nodes []*node, sig syscall.Signal) {
 	stopNodes(nodes, sig)
 	for _, n := range nodes {
 		in.TokenMarks = append(in.TokenMarks, n.tokenMark())
@@ -122,14 +116,12 @@ func (w *setWriter) describe(name string, in *installation, nodes []*node, sig s
 func (w *setWriter) writeSingleNode(name string, sig syscall.Signal) {
 	in := w.newInstallation(name, 1, journalAlways)
 	tokens := w.set.path(name, "n1", "tokens")
-	in.AuthToken = mustRun(w.t, ".", w.release.cliPath(), "token", "ops", "--scope", "operate", "--file", tokens)
-	in.BuildToken = mustRun(w.t, ".", w.release.cliPath(), "token", "ci", "--scope", "lock", "--prefix", "build/", "--file", tokens)
+	in.AuthToken = mustRun(w.t, ".", previous.cliPath(), "token", "ops", "--scope", "operate", "--file", tokens)
+	in.BuildToken = mustRun(w.t, ".", previous.cliPath(), "token", "ci", "--scope", "lock", "--prefix", "build/", "--file", tokens)
 	nodes := in.nodes(w.t, w.set.path(name))
 	w.start(nodes)
 	nodes[0].populateLocks(in.Locks, "snapshot/")
-	if w.release.splitsKeys() {
-		nodes[0].populateCrowd(in.Locks)
-	}
+	nodes[0].populateCrowd(in.Locks)
 	stopNodes(nodes, sig)
 	w.start(nodes)
 	nodes[0].populateLocks(in.Locks, "events/")
@@ -160,9 +152,7 @@ func (w *setWriter) writeCheckpoint(name string) {
 	nodes := in.nodes(w.t, w.set.path(name))
 	w.start(nodes, "HOLDFAST_CLUSTER_MODE=priority", ackMode, journalAlways)
 	nodes[0].populateLocks(in.Locks, "checkpoint/")
-	if w.release.splitsKeys() {
-		nodes[0].populateCrowd(in.Locks)
-	}
+	nodes[0].populateCrowd(in.Locks)
 	stopNodes(nodes, syscall.SIGTERM)
 	w.start(nodes)
 	harness.Poll(w.t, "the journals to be set aside", func() bool { // so that only the Raft logs have the locks
@@ -172,18 +162,13 @@ func (w *setWriter) writeCheckpoint(name string) {
 }
 
 func (w *setWriter) writeFences() {
-	source := readFile(w.t, "testdata/fence/write.go")
-	if !w.release.hasSource("client/fence/envelope.go") {
-		source = bytes.ReplaceAll(source, []byte(`, "envelope": fence.UpdateEnvelope`), nil)
-	}
-	program := filepath.Join(w.t.TempDir(), "write.go")
-	writeFile(w.t, program, source)
-	writeFile(w.t, w.set.path("fence.json"), []byte(mustRun(w.t, w.release.sourceDir, "go", "run", program)))
+	program := filepath.Join(currentVersion.sourceDir, "internal/test/e2e/compat/testdata/fence/write.go")
+	writeFile(w.t, w.set.path("fence.json"), []byte(mustRun(w.t, previous.sourceDir, "go", "run", program)))
 }
 
 func (w *setWriter) writeSetup() {
 	dir, hosts := w.set.path("setup"), w.hosts(3)
-	mustRun(w.t, ".", w.release.cliPath(), "setup", dir, "n1="+hosts[0], "n2="+hosts[1], "n3="+hosts[2])
+	mustRun(w.t, ".", previous.cliPath(), "setup", dir, "n1="+hosts[0], "n2="+hosts[1], "n3="+hosts[2])
 	env := filepath.Join(dir, "admin.env")
 	writeFile(w.t, env, bytes.ReplaceAll(readFile(w.t, env), []byte(dir), []byte(storedSetupDir)))
 }

@@ -9,7 +9,7 @@ import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Import;
 
-/** Uses what release 0839d18 added to the test kit and the Spring Boot starter. It must keep working unchanged. */
+/** Uses what release 0839d18 added to the test kit and the Spring Boot starter. */
 public final class Kit {
     @EnableAutoConfiguration
     @Import(HoldfastTestConfiguration.class)

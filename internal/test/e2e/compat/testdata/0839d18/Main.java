@@ -6,7 +6,7 @@ import java.time.Duration;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 
-/** Uses what release 0839d18 added to the Java client. It must keep working unchanged. */
+/** Uses what release 0839d18 added to the Java client. */
 public final class Main {
     public static void main(String[] args) throws Exception {
         Holdfast client = Holdfast.builder().addresses(args[0].split(",")).build();

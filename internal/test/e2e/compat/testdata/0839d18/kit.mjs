@@ -1,4 +1,4 @@
-// Uses the test server of release 0839d18 for the outcomes of tryWithLock. It must keep working unchanged.
+// Uses the test server of release 0839d18 for the outcomes of tryWithLock.
 import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import process from "node:process";

@@ -1,4 +1,4 @@
-"""Uses what release 0839d18 added to the Python test kit. It must keep working unchanged."""
+"""Uses what release 0839d18 added to the Python test kit."""
 import os
 
 import holdfast.testing

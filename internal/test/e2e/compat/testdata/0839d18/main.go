@@ -1,4 +1,4 @@
-// This program uses what release 0839d18 added to the Go API. It must keep working unchanged.
+// This program uses what release 0839d18 added to the Go API.
 package main
 
 import (

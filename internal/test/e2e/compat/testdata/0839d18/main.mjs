@@ -1,4 +1,4 @@
-// Uses what release 0839d18 added to the JavaScript client. It must keep working unchanged.
+// Uses what release 0839d18 added to the JavaScript client.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { createRequire } from "node:module";

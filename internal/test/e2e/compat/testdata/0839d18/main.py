@@ -1,4 +1,4 @@
-"""Uses what release 0839d18 added to the Python client. It must keep working unchanged."""
+"""Uses what release 0839d18 added to the Python client."""
 import asyncio
 import sys
 import uuid

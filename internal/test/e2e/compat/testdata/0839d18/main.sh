@@ -1,5 +1,5 @@
 #!/bin/sh
-# Uses the commands that release 0839d18 extended, with the history and certificate warnings. It must keep working unchanged.
+# Uses the commands that release 0839d18 extended, with the history and certificate warnings.
 set -eux
 holdfast=$1
 export HOLDFAST_ADDRS="$2"

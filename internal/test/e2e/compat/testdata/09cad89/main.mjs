@@ -1,4 +1,4 @@
-// Uses what release 09cad89 added to the JavaScript API. It must keep working unchanged.
+// Uses what release 09cad89 added to the JavaScript API.
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import process from "node:process";

@@ -1,4 +1,4 @@
-"""Uses what release 09cad89 added to the Python API. It must keep working unchanged."""
+"""Uses what release 09cad89 added to the Python API."""
 import asyncio
 import os
 import sys

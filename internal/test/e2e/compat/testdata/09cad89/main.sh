@@ -1,5 +1,5 @@
 #!/bin/sh
-# Uses what release 09cad89 added to the lock commands of the CLI. It must keep working unchanged.
+# Uses what release 09cad89 added to the lock commands of the CLI.
 set -eux
 holdfast=$1
 export HOLDFAST_ADDRS="$2"

@@ -24,7 +24,7 @@ import net.javacrumbs.shedlock.core.LockProvider;
 import net.javacrumbs.shedlock.core.SimpleLock;
 import org.springframework.integration.support.locks.LockRegistry;
 
-/** Uses the Java client and the adapters of release 25717c1. It must keep working unchanged. */
+/** Uses the Java client and the adapters of release 25717c1. */
 public final class Main {
     private static final Duration MINUTE = Duration.ofMinutes(1);
     private static final LockOptions OPTIONS = LockOptions.defaults().lease(MINUTE);

@@ -1,4 +1,4 @@
-"""Uses what release 25717c1 added to the Python client. It must keep working unchanged."""
+"""Uses what release 25717c1 added to the Python client."""
 import sys
 
 import holdfast

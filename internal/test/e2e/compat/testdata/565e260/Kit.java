@@ -27,7 +27,7 @@ import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.integration.support.locks.LockRegistry;
 
-/** Uses the JUnit extension and the Spring Boot starter of release 565e260. It must keep working unchanged. */
+/** Uses the JUnit extension and the Spring Boot starter of release 565e260. */
 @ExtendWith(HoldfastExtension.class)
 public final class Kit {
     private static final Duration MINUTE = Duration.ofMinutes(1);

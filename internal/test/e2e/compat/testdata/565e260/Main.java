@@ -7,7 +7,7 @@ import holdfast.LossReason;
 import holdfast.NoActiveException;
 import holdfast.ReleaseFailedException;
 
-/** Uses what release 565e260 added to the Java client. It must keep working unchanged. */
+/** Uses what release 565e260 added to the Java client. */
 public final class Main {
     public static void main(String[] args) throws Exception {
         LockOptions options = LockOptions.defaults().owner("request-7").delayClose();

@@ -1,4 +1,4 @@
-// Uses the test server of release 565e260, imported and required. It must keep working unchanged.
+// Uses the test server of release 565e260, imported and required.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createRequire } from "node:module";

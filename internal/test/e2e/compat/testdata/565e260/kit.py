@@ -1,4 +1,4 @@
-"""Uses the pytest fixture and the test server of release 565e260. It must keep working unchanged."""
+"""Uses the pytest fixture and the test server of release 565e260."""
 import asyncio
 
 import pytest

@@ -1,4 +1,4 @@
-// Uses what release 565e260 added to the JavaScript client. It must keep working unchanged.
+// Uses what release 565e260 added to the JavaScript client.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import process from "node:process";

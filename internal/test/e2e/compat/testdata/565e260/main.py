@@ -1,4 +1,4 @@
-"""Uses what release 565e260 added to the Python client. It must keep working unchanged."""
+"""Uses what release 565e260 added to the Python client."""
 import sys
 import uuid
 

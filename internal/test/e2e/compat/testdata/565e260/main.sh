@@ -1,5 +1,5 @@
 #!/bin/sh
-# Uses what release 565e260 added to the CLI. It must keep working unchanged.
+# Uses what release 565e260 added to the CLI.
 set -eux
 holdfast=$1
 export HOLDFAST_ADDRS="$2"

@@ -1,4 +1,4 @@
-// Uses what release 7492e96 added to the JavaScript client. It must keep working unchanged.
+// Uses what release 7492e96 added to the JavaScript client.
 import { once } from "node:events";
 import fs from "node:fs";
 import net from "node:net";

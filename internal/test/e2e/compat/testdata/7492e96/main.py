@@ -1,4 +1,4 @@
-"""Uses what release 7492e96 added to the Python client. It must keep working unchanged."""
+"""Uses what release 7492e96 added to the Python client."""
 import os
 import pathlib
 import socket

@@ -1,4 +1,4 @@
-// Uses what release 7b28dfc added to the JavaScript API. It must keep working unchanged.
+// Uses what release 7b28dfc added to the JavaScript API.
 import assert from "node:assert/strict";
 import process from "node:process";
 

@@ -1,4 +1,4 @@
-"""Uses what release 7b28dfc added to the Python API. It must keep working unchanged."""
+"""Uses what release 7b28dfc added to the Python API."""
 import asyncio
 import sys
 from datetime import timedelta

@@ -14,7 +14,7 @@ import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Import;
 
-/** Uses what release 95af27b added to the Spring Boot starter. It must keep working unchanged. */
+/** Uses what release 95af27b added to the Spring Boot starter. */
 public final class Kit {
     @EnableAutoConfiguration
     @Import({HoldfastTestConfiguration.class, Orders.class})

@@ -5,7 +5,7 @@ import holdfast.NotAcquiredException;
 import java.time.Duration;
 import java.util.UUID;
 
-/** Uses what release 95af27b added to the Java client. It must keep working unchanged. */
+/** Uses what release 95af27b added to the Java client. */
 public final class Main {
     public static void main(String[] args) throws Exception {
         String key = "java/" + UUID.randomUUID();

@@ -1,4 +1,4 @@
-// Uses the test server of release 95af27b for a release during an outage. It must keep working unchanged.
+// Uses the test server of release 95af27b for a release during an outage.
 import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import process from "node:process";

@@ -1,4 +1,4 @@
-"""Uses the pytest fixture with a key function, which release 95af27b added. It must keep working unchanged."""
+"""Uses the pytest fixture with a key function, which release 95af27b added."""
 import holdfast
 import pytest
 

@@ -1,4 +1,4 @@
-// This program relies on how release 95af27b reports the maximum hold. It must keep working unchanged.
+// This program relies on how release 95af27b reports the maximum hold.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// Relies on how release 95af27b reports the maximum hold. It must keep working unchanged.
+// Relies on how release 95af27b reports the maximum hold.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import process from "node:process";

@@ -1,4 +1,4 @@
-"""Uses what release 95af27b added to the Python client. It must keep working unchanged."""
+"""Uses what release 95af27b added to the Python client."""
 import asyncio
 import sys
 import uuid

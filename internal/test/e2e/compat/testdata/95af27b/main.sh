@@ -1,5 +1,5 @@
 #!/bin/sh
-# Uses what release 95af27b added to the CLI, and asks for help. It must keep working unchanged.
+# Uses what release 95af27b added to the CLI, and asks for help.
 set -eux
 holdfast=$1
 export HOLDFAST_ADDRS="$2"

@@ -1,4 +1,4 @@
-// This program uses the Go API of release 95ec05d. It must keep working unchanged.
+// This program uses the Go API of release 95ec05d.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// Uses the JavaScript API of release 95ec05d. It must keep working unchanged.
+// Uses the JavaScript API of release 95ec05d.
 import assert from "node:assert/strict";
 import process from "node:process";
 
@@ -6,7 +6,7 @@ const [library, addresses] = process.argv.slice(2);
 process.exitCode = 1; // Node.js also exits if a promise never settles
 
 import(library).then(async ({ Client, HoldfastError, Lock }) => {
-  const client = new Client(addresses.split(","), { owner: "compat", boundGraceMs: 4000 });
+  const client = new Client(addresses.split(","), { owner: "compat" });
   await client.ready();
 
   let onContended;

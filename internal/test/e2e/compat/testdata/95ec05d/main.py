@@ -1,4 +1,4 @@
-"""Uses the Python API of release 95ec05d. It must keep working unchanged."""
+"""Uses the Python API of release 95ec05d."""
 import asyncio
 import sys
 import time

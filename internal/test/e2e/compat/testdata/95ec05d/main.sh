@@ -1,5 +1,5 @@
 #!/bin/sh
-# Uses the CLI of release 95ec05d. It must keep working unchanged.
+# Uses the CLI of release 95ec05d.
 set -eux
 holdfast=$1
 export HOLDFAST_ADDRS="$2"

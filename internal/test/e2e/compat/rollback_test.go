@@ -40,8 +40,7 @@ func TestRollback(t *testing.T) {
 	})
 }
 
-// clusterVersion returns the version in force, which is 0 in a release that has none, or -1 if the
-// node does not respond.
+// clusterVersion returns the version in force, or -1 if the node does not respond.
 func (n *node) clusterVersion() int {
 	var view struct {
 		Version struct {
