@@ -86,7 +86,7 @@ var pipeliningFaults = map[string]fault{
 		},
 	},
 	"hides the codes of errors": {
-		mustFail:   []string{"3 errors of the server"},
+		mustFail:   []string{"3 errors of the server", "3 nodes that lack a feature"},
 		onResponse: func(s *faultInjector, a *lines.Response) bool { a.Code = 0; return true },
 	},
 	"takes a read for a frame": {
