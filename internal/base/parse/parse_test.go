@@ -30,7 +30,7 @@ func TestDuration(t *testing.T) {
 		"30": "30s", "010": "10s", "0.1": "100ms", ".5": "500ms", "5.": "5s", "0": "0s", "-5": "-5s", "0.0000000001": "1ns",
 		"1d": "24h0m0s", "1.5d": "36h0m0s", "1w": "168h0m0s", "5min": "5m0s", "30S": "30s", "250MS": "250ms",
 		"1H30M": "1h30m0s", "1 hour 30 minutes": "1h30m0s", "\ufeff 5\u00a0s\r\n": "5s",
-		"1M": "!minutes or months", "99999999999h": "!out of range",
+		"1M": "!minutes or months", "99999999999h": "!out of range", "15251w": "!out of range", "15250w 2d": "!out of range",
 		"": bad, "-": bad, "s": bad, "1h30": bad, "1 000": bad, "1,5s": bad, "1:30": bad, "1y": bad, "NaN": bad, "1.2.3": bad, "0x10": bad,
 	})
 }

@@ -3,6 +3,7 @@ package parse
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/big"
 	"regexp"
 	"strings"
@@ -17,7 +18,7 @@ var (
 	errSize     = errors.New("is not a size such as 65536, 512KiB or 1.5GB")
 )
 
-// termPattern matches a decimal number and its unit. The limits on digits cap the cost of the exact
+// termPattern matches a decimal number and its unit. The limits on digits cap the cost of Size's exact
 // arithmetic.
 var termPattern = regexp.MustCompile(`^(\d{1,40}(?:\.\d{0,40})?|\.\d{1,40})[\s\pZ]*(\pL*)[\s\pZ]*`)
 
@@ -29,51 +30,60 @@ func Duration(text string) (time.Duration, error) {
 		return d, nil
 	}
 	rest, negative := strings.CutPrefix(text, "-")
-	total := new(big.Rat)
+	var total time.Duration
 	for first := true; first || rest != ""; first = false {
 		m := termPattern.FindStringSubmatch(rest)
 		if m == nil {
 			return 0, errDuration
 		}
 		rest = rest[len(m[0]):]
-		number := m[1]
-		name := m[2]
+		number, name := m[1], m[2]
 		alone := first && rest == ""
-		unit := durationUnit(name)
-		switch {
-		case name == "" && alone:
-			unit = time.Second
-		case name == "M" && alone:
+		if alone && name == "M" {
 			return 0, fmt.Errorf("is ambiguous: M could be minutes or months; write %smin, or use days", number)
-		case unit == 0:
+		}
+		if alone && name == "" {
+			name = "s"
+		}
+		unit, factor := goUnit(name)
+		if unit == "" {
 			return 0, errDuration
 		}
-		total.Add(total, multiply(number, int64(unit)))
+		term, err := time.ParseDuration(number + unit)
+		if err != nil || term >= (math.MaxInt64-total)/factor {
+			return 0, ErrRange
+		}
+		if term == 0 && strings.ContainsAny(number, "123456789") { // 0 often means "no limit"
+			term = time.Nanosecond
+		}
+		total += term * factor
 	}
-	n, err := roundUp(total, negative)
-	return time.Duration(n), err
+	if negative {
+		return -total, nil
+	}
+	return total, nil
 }
 
-func durationUnit(name string) time.Duration {
-	switch strings.ToLower(name) {
-	case "ns":
-		return time.Nanosecond
-	case "us", "µs", "μs":
-		return time.Microsecond
+// goUnit returns a unit as a multiple of one that time.ParseDuration knows, or "" if it is unknown.
+func goUnit(name string) (unit string, factor time.Duration) {
+	name = strings.ToLower(name)
+	switch name {
+	case "ns", "us", "µs", "μs":
+		return name, 1
 	case "ms", "msec", "millisecond", "milliseconds":
-		return time.Millisecond
+		return "ms", 1
 	case "s", "sec", "secs", "second", "seconds":
-		return time.Second
+		return "s", 1
 	case "m", "min", "mins", "minute", "minutes":
-		return time.Minute
+		return "m", 1
 	case "h", "hr", "hrs", "hour", "hours":
-		return time.Hour
+		return "h", 1
 	case "d", "day", "days":
-		return 24 * time.Hour
+		return "h", 24
 	case "w", "week", "weeks":
-		return 7 * 24 * time.Hour
+		return "h", 7 * 24
 	}
-	return 0
+	return "", 0
 }
 
 var sizeUnits = map[string]int64{
@@ -99,13 +109,8 @@ func Size(text string) (int64, error) {
 	case unit == 0, unit == 1 && strings.Contains(number, "."):
 		return 0, errSize
 	}
-	return roundUp(multiply(number, unit), negative)
-}
-
-// multiply returns number times unit, exactly. number must have matched termPattern.
-func multiply(number string, unit int64) *big.Rat {
-	r, _ := new(big.Rat).SetString(number)
-	return r.Mul(r, big.NewRat(unit, 1))
+	size, _ := new(big.Rat).SetString(number)
+	return roundUp(size.Mul(size, big.NewRat(unit, 1)), negative)
 }
 
 // roundUp rounds away from zero, so that a tiny value never becomes 0, which often means "no limit".
