@@ -1,4 +1,4 @@
-// Package explain has the wording that the dashboard and the CLI share.
+// Package explain has the wording that the server, the dashboard and the CLI share.
 package explain
 
 import (
@@ -45,7 +45,7 @@ func (w Wait) Need() string {
 // waiter's own limit, and nobody overtakes in the queue.
 func (w Wait) slotsNeeded() string {
 	wanted := max(w.Weight, 1)
-	limit, text := w.Capacity, "needs "+count(wanted, "slot", "slots")
+	limit, text := w.Capacity, "needs "+Pluralize(wanted, "slot")
 	if w.Limit > 0 && w.Limit < limit {
 		limit = w.Limit
 		text += fmt.Sprintf(" under its own limit of %d, and %s in use", limit, count(w.InUse, "is", "are"))
@@ -60,7 +60,7 @@ func (w Wait) slotsNeeded() string {
 	case excess >= w.InUse:
 		return text + ": all must be released"
 	case excess > 0:
-		return text + ": " + count(excess, "slot", "slots") + " must be released"
+		return text + ": " + Pluralize(excess, "slot") + " must be released"
 	}
 	return text
 }
@@ -93,11 +93,4 @@ func SlotRanges(numbers []int) (ranges []string) {
 		ranges, numbers = append(ranges, text), numbers[n:]
 	}
 	return ranges
-}
-
-func count(n int, singular, plural string) string {
-	if n == 1 {
-		return "1 " + singular
-	}
-	return strconv.Itoa(n) + " " + plural
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"holdfast/internal/base/typo"
 )
 
 const adviceListen = "the server listens on HOLDFAST_NATIVE_ADDR and HOLDFAST_HTTP_ADDR"
@@ -56,7 +58,7 @@ func (s *Settings) advise(name, suggestion string) string {
 		return "did you mean HOLDFAST_TOKENS_FILE? It names the file of limited tokens that 'holdfast token' writes"
 	}
 	question := fmt.Sprintf("did you mean %s?", suggestion)
-	distance := editDistance(strings.ToUpper(name), suggestion)
+	distance := typo.Count(strings.ToUpper(name), suggestion, 1)
 	if distance == 0 || (distance == 1 && suggestion != "HOLDFAST_NODE") { // NODES and MODE are words of their own
 		return question
 	}

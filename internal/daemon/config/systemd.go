@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"holdfast/internal/base/parse"
+	"holdfast/internal/base/typo"
 )
 
 // The syntax of EnvironmentFile=, from systemd.exec(5). A quote that is not closed extends to the end of the file.
@@ -124,7 +125,7 @@ func unquoteSystemd(text string) (value string) {
 func checkSystemdEntry(comment, name, value string) error {
 	// The node assumes that a name without the prefix belongs to another program, so it would not
 	// report this typo.
-	if m := authSettingPattern.FindStringSubmatch(name); m != nil && !hasEnvPrefix(name) && (m[1] == "" || editDistance(m[1], envPrefix+"_") <= 2) {
+	if m := authSettingPattern.FindStringSubmatch(name); m != nil && !hasEnvPrefix(name) && (m[1] == "" || typo.Count(m[1], envPrefix+"_", 2) <= 2) {
 		return fmt.Errorf("unknown setting; did you mean %s_%s?", envPrefix, m[2])
 	}
 	switch {

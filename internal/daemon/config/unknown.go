@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"holdfast/internal/base/parse"
+	"holdfast/internal/base/typo"
 )
 
 var (
@@ -32,7 +33,7 @@ func (s *Settings) checkUnknownNames(l sourceLayer) {
 			s.addWarning(name, "ignored; %s", adviceListen)
 		case name == "HOLDFAST_CONFIG" || name == "HOLDFAST_CONFIG_FILE":
 			s.addProblem(name, "unknown setting; use --config FILE")
-		case suggestion == "HOLDFAST_AUTO_RELOAD", suggestion == "HOLDFAST_MAX_CLUSTER_VERSION" && editDistance(name, suggestion) > 2:
+		case suggestion == "HOLDFAST_AUTO_RELOAD", suggestion == "HOLDFAST_MAX_CLUSTER_VERSION" && typo.Count(name, suggestion, 2) > 2:
 			// Earlier releases start with names such as HOLDFAST_RELOAD and HOLDFAST_VERSION. A typo in the
 			// cluster version stays an error, because the version would rise for good.
 			s.addWarning(name, "unknown setting, ignored; %s", s.advise(name, suggestion))
@@ -86,8 +87,9 @@ func suggestName(name string, known []string) (best string) {
 	words, least := strings.Split(name, "_"), math.MaxInt
 	for _, variable := range known {
 		other := strings.TrimPrefix(variable, envPrefix+"_")
-		otherWords, d := strings.Split(other, "_"), editDistance(name, other)
-		if d < least && (d <= (len(other)+1)/4 || isSubset(words, otherWords) || isSubset(otherWords, words)) {
+		otherWords, limit := strings.Split(other, "_"), (len(other)+1)/4
+		d := max(typo.Count(name, other, limit), len(name)-len(other), len(other)-len(name)) // above limit, a lower bound
+		if d < least && (d <= limit || isSubset(words, otherWords) || isSubset(otherWords, words)) {
 			best, least = variable, d
 		}
 	}
@@ -99,27 +101,4 @@ func suggestName(name string, known []string) (best string) {
 
 func isSubset(some, all []string) bool {
 	return !slices.ContainsFunc(some, func(word string) bool { return !slices.Contains(all, word) })
-}
-
-// editDistance returns the edit distance of a and b. Swapping two adjacent letters counts as one
-// edit.
-func editDistance(a, b string) int {
-	var before, last []int // the rows for a[:i-2] and a[:i-1]
-	for i := range len(a) + 1 {
-		row := make([]int, len(b)+1)
-		for j := range row {
-			switch {
-			case i == 0 || j == 0:
-				row[j] = i + j
-			case a[i-1] == b[j-1]:
-				row[j] = last[j-1]
-			case i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1]:
-				row[j] = 1 + min(before[j-2], last[j], row[j-1])
-			default:
-				row[j] = 1 + min(last[j-1], last[j], row[j-1])
-			}
-		}
-		before, last = last, row
-	}
-	return last[len(b)]
 }

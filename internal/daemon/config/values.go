@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/internal/base/explain"
 	"holdfast/internal/base/parse"
 )
 
@@ -23,17 +24,7 @@ func (d *duration) Decode(text string) error {
 
 func (d duration) Duration() time.Duration { return time.Duration(d) }
 
-// String drops the zero units that time.Duration writes: 24h, not 24h0m0s.
-func (d duration) String() string {
-	text := d.Duration().String()
-	if strings.HasSuffix(text, "m0s") {
-		text = strings.TrimSuffix(text, "0s")
-	}
-	if strings.HasSuffix(text, "h0m") {
-		text = strings.TrimSuffix(text, "0m")
-	}
-	return text
-}
+func (d duration) String() string { return explain.ShortDuration(d.Duration()) }
 
 // count is a whole number.
 type count int64

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/internal/base/explain"
 	"holdfast/internal/node"
 )
 
@@ -110,7 +111,7 @@ func newChart(id, title string, samples []node.Sample, kind chartKind, all ...ch
 		c.Lines = append(c.Lines, chartLine{Name: s.name, Latest: now, Path: path, Dots: dots, Dashed: i > 0})
 		words = append(words, s.name+" "+now+" now, at most "+kind.format(highest[i]))
 	}
-	c.Summary = title + " in the last " + formatDuration(c.Period) + ": " + strings.Join(words, "; ") + "."
+	c.Summary = title + " in the last " + explain.RoughDuration(c.Period) + ": " + strings.Join(words, "; ") + "."
 	return c
 }
 
@@ -164,10 +165,12 @@ func roleChangeMarks(samples []node.Sample) (all []roleChangeMark) {
 	return all
 }
 
-func formatCount(v float64) string { return formatInt(int(v)) }
-func formatRate(v float64) string  { return formatInt(int(v)) + "/s" }
+func formatCount(v float64) string { return explain.GroupDigits(int(v)) }
+func formatRate(v float64) string  { return explain.GroupDigits(int(v)) + "/s" }
 
-func formatSeconds(v float64) string { return formatDuration(time.Duration(v * float64(time.Second))) }
+func formatSeconds(v float64) string {
+	return explain.RoughDuration(time.Duration(v * float64(time.Second)))
+}
 
 // overviewCharts returns the charts of the overview page.
 func overviewCharts(samples []node.Sample, hasPeers bool) []chart {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/internal/base/explain"
 	"holdfast/internal/node"
 )
 
@@ -89,9 +90,9 @@ func newClientsPage(v url.Values, clients []node.ClientDetail, now time.Time) cl
 		}
 		return cmp.Or(c, cmp.Compare(a.Session, b.Session))
 	})
-	p.Total = formatInt(len(clients))
+	p.Total = explain.GroupDigits(len(clients))
 	if len(clients) > maxClientRows {
-		clients, p.Shown = clients[:maxClientRows], formatInt(maxClientRows)
+		clients, p.Shown = clients[:maxClientRows], explain.GroupDigits(maxClientRows)
 	}
 	for i := range clients {
 		p.Rows = append(p.Rows, newClientRow(&clients[i], now))
@@ -119,6 +120,6 @@ func newClientRow(c *node.ClientDetail, now time.Time) clientRow {
 	return clientRow{
 		ID: fmt.Sprint(c.Session, " ", o.Remote), Owner: o.Owner, Identity: o.Identity, Software: splitInvisible(orDefault(c.Software, "–")),
 		Remote: orDefault(o.Remote, "–"), Transport: orDefault(o.Transport, "–"), OpenFor: formatAge(now, c.Since), OpenedAt: newDisplayTime(c.Since),
-		Holds: formatInt(c.Holds), Waiting: formatInt(c.Waiting), Pending: formatInt(c.Pending), Buffered: formatBytes(int64(c.Buffered)),
+		Holds: explain.GroupDigits(c.Holds), Waiting: explain.GroupDigits(c.Waiting), Pending: explain.GroupDigits(c.Pending), Buffered: formatBytes(int64(c.Buffered)),
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 
+	"holdfast/internal/base/explain"
 	"holdfast/internal/node/waitgraph"
 )
 
@@ -44,7 +45,7 @@ func (u *UI) serveDeadlocks(w http.ResponseWriter, r *http.Request) {
 	p.Deadlocks = 0 // hide the banner, which links to this page
 	for _, d := range found[:min(len(found), maxDeadlockCards)] {
 		steps := d.Cycle[:min(len(d.Cycle), maxCycleSteps)]
-		title := pluralize(len(d.Owners), "owner") + " and " + pluralize(len(d.Keys), "key") + ", unchanged for " + formatWholeSeconds(u.cfg.Node.Now().Sub(d.Since))
+		title := explain.Pluralize(len(d.Owners), "owner") + " and " + explain.Pluralize(len(d.Keys), "key") + ", unchanged for " + formatWholeSeconds(u.cfg.Node.Now().Sub(d.Since))
 		others := slices.DeleteFunc(d.Owners, func(owner string) bool {
 			return slices.ContainsFunc(steps, func(s waitgraph.Step) bool { return s.Owner == owner })
 		})

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"holdfast/internal/base/explain"
 )
 
 // eventsPage is the view model of the list of recent events.
@@ -86,7 +88,7 @@ func (e *Event) rowID() string { return fmt.Sprintf("%d-%d", e.At.Unix(), e.Seq)
 
 func newEventRow(e *Event, now time.Time) eventRow {
 	row := eventRow{
-		ID: e.rowID(), At: newDisplayTime(e.At), Ago: formatDuration(now.Sub(e.At)), Kind: e.Kind, Severity: [...]string{"news", "warning", "alarm"}[e.Severity],
+		ID: e.rowID(), At: newDisplayTime(e.At), Ago: explain.RoughDuration(now.Sub(e.At)), Kind: e.Kind, Severity: [...]string{"news", "warning", "alarm"}[e.Severity],
 		Owner: e.Owner, Text: splitInvisible(e.Text), Identity: splitInvisible(e.Identity), Remote: e.Remote, Result: e.Result,
 	}
 	if e.Reason != "" {
@@ -99,7 +101,7 @@ func newEventRow(e *Event, now time.Time) eventRow {
 		row.Token = formatToken(e.Token)
 	}
 	if e.Gap > 0 {
-		row.Gap = formatInt(e.Gap)
+		row.Gap = explain.GroupDigits(e.Gap)
 	}
 	return row
 }

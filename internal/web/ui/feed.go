@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"holdfast/internal/base/explain"
 	"holdfast/internal/node/feed"
 )
 
@@ -86,7 +87,7 @@ func newEvent(n *feed.Notice) Event {
 	case n.Type == feed.Role:
 		e.Text = "became " + n.Role + ": " + n.Text
 	case n.Weight > 1:
-		e.Text += " " + pluralize(int(n.Weight), "slot")
+		e.Text += " " + explain.Pluralize(int(n.Weight), "slot")
 	case n.Type == feed.Operator:
 		e.Text = n.Action
 	case m.text != "" && n.Text != "":

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/internal/base/explain"
 	"holdfast/internal/locks"
 	"holdfast/internal/node/history"
 	"holdfast/internal/web/basepath"
@@ -42,7 +43,7 @@ func (u *UI) newFirstStep(r *http.Request) *firstStep {
 		run = "HOLDFAST_AUTH_TOKEN=" + authTokenPlaceholder + " " + run
 	}
 	lease := min(time.Minute, u.cfg.Node.Status().MaxLease)
-	step.Lease = formatDuration(lease)
+	step.Lease = explain.RoughDuration(lease)
 	step.Curl = curl + " -X POST " + shellQuote(fmt.Sprintf("%s/v1/acquire?key=first-lock&owner=me&lease=%g&wait=5", address, lease.Seconds()))
 	step.Run = run + " first-job --addr " + shellQuote(address) + " -- sleep 30"
 	return step

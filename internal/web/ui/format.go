@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"fmt"
 	"regexp"
 	"strconv"
 	"strings"
@@ -9,62 +8,9 @@ import (
 
 	"github.com/a-h/templ"
 
+	"holdfast/internal/base/explain"
 	"holdfast/internal/locks"
 )
-
-// formatInt formats n with thousands separators.
-func formatInt[T ~int | ~int64 | ~uint16 | ~uint32 | ~uint64](n T) string {
-	digits := strconv.FormatInt(int64(n), 10)
-	sign := ""
-	if digits[0] == '-' {
-		sign, digits = "-", digits[1:]
-	}
-	var b strings.Builder
-	for i, d := range digits {
-		if i > 0 && (len(digits)-i)%3 == 0 {
-			b.WriteByte(',')
-		}
-		b.WriteRune(d)
-	}
-	return sign + b.String()
-}
-
-// pluralize formats a count with its noun, such as "1 key" or "2 keys".
-func pluralize(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return formatInt(n) + " " + noun + "s"
-}
-
-// formatDuration formats d in at most two units, such as "1 h 5 min".
-func formatDuration(d time.Duration) string {
-	switch {
-	case d < 0:
-		return "0 s"
-	case d > 0 && d < time.Millisecond:
-		return fmt.Sprintf("%d µs", d.Microseconds())
-	case d > 0 && d < time.Second:
-		return fmt.Sprintf("%d ms", d.Milliseconds())
-	case d > 0 && d < 10*time.Second:
-		return strconv.FormatFloat(d.Truncate(100*time.Millisecond).Seconds(), 'f', -1, 64) + " s"
-	case d < time.Minute:
-		return fmt.Sprintf("%d s", int(d.Seconds()))
-	}
-	for _, u := range []struct {
-		big, small         time.Duration
-		bigName, smallName string
-	}{{24 * time.Hour, time.Hour, "d", "h"}, {time.Hour, time.Minute, "h", "min"}, {time.Minute, time.Second, "min", "s"}} {
-		if d >= u.big {
-			text := fmt.Sprintf("%d %s", d/u.big, u.bigName)
-			if rest := d % u.big / u.small; rest > 0 {
-				text += fmt.Sprintf(" %d %s", rest, u.smallName)
-			}
-			return text
-		}
-	}
-	return "0 s"
-}
 
 // formatBytes formats n bytes in binary units, such as "1.5 MiB".
 func formatBytes(n int64) string {
@@ -76,7 +22,7 @@ func formatBytes(n int64) string {
 			return strconv.FormatFloat(float64(n)/float64(u.bytes), 'f', 1, 64) + " " + u.name
 		}
 	}
-	return formatInt(n) + " B"
+	return explain.GroupDigits(n) + " B"
 }
 
 // displayTime is a time in the formats that pages use.
@@ -105,11 +51,11 @@ func formatAge(now, t time.Time) string {
 	if t.IsZero() {
 		return "–"
 	}
-	return formatDuration(now.Sub(t))
+	return explain.RoughDuration(now.Sub(t))
 }
 
 // figurePattern matches a number with the words that belong to it.
-var figurePattern = regexp.MustCompile(`[\d.]+ (µs|ms|s|min|h|d)\b( \d+ (s|min|h)\b)?|\d+ of \d+|(term|quorum) \d+`)
+var figurePattern = regexp.MustCompile(`\d+ of \d+|(term|quorum) \d+`)
 
 // sentence renders the dashboard's own text so that no line breaks inside a figure.
 func sentence(text string) templ.Component {

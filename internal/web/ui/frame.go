@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/internal/base/explain"
 	"holdfast/internal/base/membership"
 	"holdfast/internal/node"
 	"holdfast/internal/web/basepath"
@@ -156,7 +157,7 @@ func describeLag(members []node.Member, active string) string {
 	case other.Seq == self.Seq+1:
 		return "1 event behind"
 	}
-	return fmt.Sprintf("%s events behind", formatInt(other.Seq-self.Seq))
+	return fmt.Sprintf("%s events behind", explain.GroupDigits(other.Seq-self.Seq))
 }
 
 const themeCookie = "holdfast_theme"

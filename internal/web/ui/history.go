@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"holdfast/internal/base/explain"
 	"holdfast/internal/base/parse"
 	"holdfast/internal/locks"
 	"holdfast/internal/node/history"
@@ -54,7 +55,7 @@ type historyRow struct {
 }
 
 var classTitles = [...]string{
-	history.Long: "Locks of 10 s or more", history.Medium: "Released locks of 100 ms to 10 s", history.Abnormal: "Locks not released",
+	history.Long: "Locks of 10s or more", history.Medium: "Released locks of 100ms to 10s", history.Abnormal: "Locks not released",
 	history.Ungranted: "Waits without a grant", history.Contended: "Short released locks, contended", history.Short: "Short released locks, uncontended",
 }
 
@@ -132,12 +133,12 @@ func (vw viewer) findHistory(q history.Query, filter url.Values) historyList {
 func newHistoryRow(r *history.Record, isOperator bool) historyRow {
 	row := historyRow{
 		Key: r.Key, Owner: r.Owner, Remote: r.Remote, Ended: newDisplayTime(r.Ended), Granted: "–", Token: "–",
-		Waited: formatDuration(r.Waited), HeldFor: "–", Outcome: r.Outcome.String(), Abnormal: r.Outcome != locks.ByRelease, Weight: r.Weight,
+		Waited: explain.RoughDuration(r.Waited), HeldFor: "–", Outcome: r.Outcome.String(), Abnormal: r.Outcome != locks.ByRelease, Weight: r.Weight,
 		SlotNumbers: r.SlotNumbers(), ID: rowID(isOperator, r.Key, r.Cursor.UnixNano()),
 	}
 	if r.Token != 0 {
 		row.Granted = newDisplayTime(r.Granted()).Full
-		row.HeldFor = formatDuration(r.Held)
+		row.HeldFor = explain.RoughDuration(r.Held)
 		row.Token = "hidden"
 		if isOperator {
 			row.Token = formatToken(r.Token)

@@ -3,6 +3,7 @@ package ui
 import (
 	"time"
 
+	"holdfast/internal/base/explain"
 	"holdfast/internal/node/history"
 )
 
@@ -33,12 +34,12 @@ func (vw viewer) rankHotKeys(previous hotKeys) hotKeys {
 		return l
 	}
 	h := hotKeys{Period: "in the last hour, with waits in progress", freshUntil: began.Add(hotKeysCacheFactor * time.Since(began)), Lists: []topList{
-		list("Most time waited", "No waits.", "", hot.Waited, func(k history.KeyTotals) string { return formatDuration(k.Waited) }),
-		list("Most expiries", "No expiries.", "expired", hot.Expiries, func(k history.KeyTotals) string { return formatInt(k.Expiries) }),
-		list("Most timeouts", "No timeouts.", "timeout", hot.Timeouts, func(k history.KeyTotals) string { return formatInt(k.Timeouts) }),
+		list("Most time waited", "No waits.", "", hot.Waited, func(k history.KeyTotals) string { return explain.RoughDuration(k.Waited) }),
+		list("Most expiries", "No expiries.", "expired", hot.Expiries, func(k history.KeyTotals) string { return explain.GroupDigits(k.Expiries) }),
+		list("Most timeouts", "No timeouts.", "timeout", hot.Timeouts, func(k history.KeyTotals) string { return explain.GroupDigits(k.Timeouts) }),
 	}}
 	if hot.Complete.After(since) {
-		h.Period += "; complete for the last " + formatDuration(now.Sub(hot.Complete))
+		h.Period += "; complete for the last " + explain.RoughDuration(now.Sub(hot.Complete))
 	}
 	return h
 }

@@ -165,7 +165,7 @@ func TestChartsAreOnTheFirstScreen(t *testing.T) {
 const jsBrokenWords = `(() => {
 	const found = [], range = document.createRange(), walk = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
 	for (let text; text = walk.nextNode(); ) {
-		for (const word of text.data.matchAll(/\d+ (ms|s|min|h)\b( \d+ (s|min)\b)?|\d+ of \d+|eu-central|invoices|month-end/g)) {
+		for (const word of text.data.matchAll(/(\d+(ms|s|m|h))+\b|\d+ of \d+|eu-central|invoices|month-end/g)) {
 			range.setStart(text, word.index);
 			range.setEnd(text, word.index + word[0].length);
 			if (new Set(Array.from(range.getClientRects(), (r) => r.top)).size > 1) found.push(word[0]);

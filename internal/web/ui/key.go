@@ -110,13 +110,13 @@ func (u *UI) serveKey(w http.ResponseWriter, r *http.Request) {
 func newKeyPage(v *locks.KeyView, now locks.Time, isOperator, canAct bool) keyPage {
 	p := keyPage{
 		Key: splitInvisible(v.Key), RawKey: v.Key, State: "held", Mode: formatMode(v.Mode, v.Slots),
-		HolderCount: formatInt(v.HoldersTotal), WaiterCount: formatInt(v.WaitersTotal), Forecast: describeNextEvent(v), CanAct: canAct, Slots: newSlotMap(v, now),
+		HolderCount: explain.GroupDigits(v.HoldersTotal), WaiterCount: explain.GroupDigits(v.WaitersTotal), Forecast: describeNextEvent(v), CanAct: canAct, Slots: newSlotMap(v, now),
 		MoreHolders: v.HoldersTotal - min(len(v.Holders), maxHolderRows), MoreWaiters: v.WaitersTotal - len(v.Waiters),
 	}
 	if v.Mode == locks.ModeFree {
 		p.State = "free"
 	} else if v.Mode == locks.ModeSemaphore {
-		p.Mode = fmt.Sprintf("semaphore, %s of %s slots in use", formatInt(v.Used), formatInt(v.Slots))
+		p.Mode = fmt.Sprintf("semaphore, %s of %s slots in use", explain.GroupDigits(v.Used), explain.GroupDigits(v.Slots))
 	}
 	var activities explain.Activities
 	for i := range v.Holders {
@@ -128,7 +128,7 @@ func newKeyPage(v *locks.KeyView, now locks.Time, isOperator, canAct bool) keyPa
 	for i := range min(len(v.Holders), maxHolderRows) {
 		row := newHolderRow(v.Key, &v.Holders[i], now, isOperator, canAct)
 		if limit := v.Holders[i].Slots; limit > v.Slots {
-			row.OwnLimit = formatInt(limit)
+			row.OwnLimit = explain.GroupDigits(limit)
 		}
 		p.Holders = append(p.Holders, row)
 	}
@@ -155,12 +155,12 @@ func newHolderRow(key string, h *locks.HolderView, now locks.Time, isOperator, c
 	held, percent := now.Sub(h.Since), leasePercent(h, now)
 	row := holderRow{
 		ID: rowID(isOperator, key, h.Token), Owner: h.Origin.Owner, Remote: orDefault(h.Origin.Remote, "–"), Transport: orDefault(h.Origin.Transport, "–"),
-		Identity: h.Origin.Identity, Token: "hidden", HeldFor: formatDuration(held), Lease: formatDuration(h.Lease),
+		Identity: h.Origin.Identity, Token: "hidden", HeldFor: explain.RoughDuration(held), Lease: explain.RoughDuration(h.Lease),
 		LeasePercent: percent, LeaseLow: percent < explain.LowLeasePercent && !h.Finished, Shared: h.Shared, SlotNumbers: h.Slot.Numbers(h.MoreSlots),
 		Extended: "no extension seen", Connection: h.Connection, Finished: h.Finished, ClientLost: h.ClientLost(), Value: h.Origin.Value,
 	}
 	if h.Extended != locks.Never {
-		row.Extended = "extended " + formatDuration(now.Sub(h.Extended)) + " ago"
+		row.Extended = "extended " + explain.RoughDuration(now.Sub(h.Extended)) + " ago"
 	}
 	if isOperator {
 		row.Token = formatToken(h.Token)
@@ -183,14 +183,14 @@ func leasePercent(h *locks.HolderView, now locks.Time) int {
 
 func newWaiterRow(key string, w *locks.WaiterView, now locks.Time, isOperator, canAct bool) waiterRow {
 	row := waiterRow{
-		ID: rowID(isOperator, key, w.Ticket), Position: formatInt(w.Position), Owner: w.Origin.Owner, Remote: orDefault(w.Origin.Remote, "–"),
-		Waited: formatDuration(now.Sub(w.Since)), TimeLeft: "no limit", Weight: int(w.Weight), Shared: w.Shared, Connected: w.Connected,
+		ID: rowID(isOperator, key, w.Ticket), Position: explain.GroupDigits(w.Position), Owner: w.Origin.Owner, Remote: orDefault(w.Origin.Remote, "–"),
+		Waited: explain.RoughDuration(now.Sub(w.Since)), TimeLeft: "no limit", Weight: int(w.Weight), Shared: w.Shared, Connected: w.Connected,
 	}
 	if w.Ticket.IsZero() {
 		row.ID = rowID(isOperator, key, w.Since, w.Origin.Owner, w.Origin.Remote)
 	}
 	if w.Wait > 0 {
-		row.TimeLeft = formatDuration(w.Wait)
+		row.TimeLeft = explain.RoughDuration(w.Wait)
 	}
 	if canAct && !w.Ticket.IsZero() {
 		row.RemoveURL = removeURL(key, hex.EncodeToString(w.Ticket[:]))
@@ -210,19 +210,19 @@ func describeNextEvent(v *locks.KeyView) string {
 	for i := range v.Holders {
 		soonest = min(soonest, v.Holders[i].Lease)
 	}
-	ends := "If its holder does nothing, the lease expires in " + formatDuration(soonest)
+	ends := "If its holder does nothing, the lease expires in " + explain.RoughDuration(soonest)
 	if v.HoldersTotal > 1 {
-		ends = "If its holders do nothing, the first lease expires in " + formatDuration(soonest)
+		ends = "If its holders do nothing, the first lease expires in " + explain.RoughDuration(soonest)
 	}
 	if h := &v.Holders[0]; v.HoldersTotal == 1 && h.Connection == locks.Disconnected {
-		ends = "Unless its holder returns, the lease expires in " + formatDuration(soonest)
+		ends = "Unless its holder returns, the lease expires in " + explain.RoughDuration(soonest)
 	} else if v.HoldersTotal == 1 && h.Connection == locks.Connected && h.Extended != locks.Never {
-		ends = "Its holder keeps it for as long as it extends the lease, which has " + formatDuration(soonest) + " left"
+		ends = "Its holder keeps it for as long as it extends the lease, which has " + explain.RoughDuration(soonest) + " left"
 	}
 	if v.HoldersTotal == 1 && v.Holders[0].Finished {
-		ends = "Its holder has finished, and the hold ends by itself in " + formatDuration(soonest)
+		ends = "Its holder has finished, and the hold ends by itself in " + explain.RoughDuration(soonest)
 	} else if len(v.Holders) == v.HoldersTotal && !slices.ContainsFunc(v.Holders, func(h locks.HolderView) bool { return !h.Finished }) {
-		ends = "Its holders have finished, and the first hold ends by itself in " + formatDuration(soonest)
+		ends = "Its holders have finished, and the first hold ends by itself in " + explain.RoughDuration(soonest)
 	}
 	if v.WaitersTotal == 0 {
 		return ends + "."
@@ -232,7 +232,7 @@ func describeNextEvent(v *locks.KeyView) string {
 		text = ends + ". The first waiter " + need
 	}
 	if w := v.Waiters[0].Wait; w > 0 && w < soonest {
-		text += ", but it times out sooner, in " + formatDuration(w)
+		text += ", but it times out sooner, in " + explain.RoughDuration(w)
 	}
 	return text + "."
 }
@@ -260,4 +260,6 @@ func flashFromQuery(v url.Values, key string) *flash {
 }
 
 // formatWholeSeconds formats d truncated to seconds, for confirmation forms.
-func formatWholeSeconds(d time.Duration) string { return formatDuration(d.Truncate(time.Second)) }
+func formatWholeSeconds(d time.Duration) string {
+	return explain.RoughDuration(d.Truncate(time.Second))
+}

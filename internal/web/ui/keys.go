@@ -166,7 +166,7 @@ func (u *UI) serveKeys(w http.ResponseWriter, r *http.Request) {
 		page.WiderSearch = q.widen(page.Filter.Text)
 	}
 	if page.Filter.Active {
-		page.UnfilteredTotal = formatInt(viewer.countKeys().keys)
+		page.UnfilteredTotal = explain.GroupDigits(viewer.countKeys().keys)
 	} else {
 		page.FirstStep = u.newFirstStep(r)
 	}
@@ -190,7 +190,7 @@ func newKeysPage(q *keysQuery, found order.Page, at locks.Time, isOperator bool)
 			Text: orDefault(q.values.Get("q"), order.QuotePattern(q.Prefix)), State: q.State, Owner: q.values.Get("owner"), MinWaiters: q.values.Get("min_waiters"),
 			Sort: q.values.Get("sort"), Order: q.values.Get("order"), Size: q.values.Get("size"), Active: !q.Filter.MatchesAll(),
 		},
-		Columns: keyHeaders(q, isOperator), Total: formatInt(found.Total), Range: "none", Folders: newFolderList(q),
+		Columns: keyHeaders(q, isOperator), Total: explain.GroupDigits(found.Total), Range: "none", Folders: newFolderList(q),
 	}
 	for i := range found.Rows {
 		p.Rows = append(p.Rows, newKeyRow(&found.Rows[i], at, isOperator))
@@ -212,7 +212,7 @@ func (p *keysPage) setPageLinks(q *keysQuery, found *order.Page) {
 		return
 	}
 	at := func(row int) string { return encodePosition(q.Column.PositionOf(&found.Rows[row])) }
-	p.Range = formatInt(found.First+1) + "–" + formatInt(found.First+n)
+	p.Range = explain.GroupDigits(found.First+1) + "–" + explain.GroupDigits(found.First+n)
 	if found.First > 0 {
 		p.First, p.Prev = q.urlWith(), q.urlWith("before", at(0))
 	}
@@ -271,23 +271,23 @@ func keyHeaders(q *keysQuery, isOperator bool) []columnHeader {
 func keyURL(key string) string { return "/ui/lock?key=" + url.QueryEscape(key) }
 
 func newKeyRow(r *locks.Row, at locks.Time, isOperator bool) keyRow {
-	row := keyRow{Key: splitInvisible(r.Key), URL: keyURL(r.Key), Mode: formatMode(r.Mode, r.Slots), Waiters: formatInt(r.Waiters)}
+	row := keyRow{Key: splitInvisible(r.Key), URL: keyURL(r.Key), Mode: formatMode(r.Mode, r.Slots), Waiters: explain.GroupDigits(r.Waiters)}
 	if r.Holders > 0 {
 		row.Owner, row.Token = r.Owner, "hidden"
 		if isOperator {
 			row.Token = formatToken(r.Token)
 		}
 		if r.Holders > 1 {
-			row.MoreHolders = "+" + formatInt(r.Holders-1)
+			row.MoreHolders = "+" + explain.GroupDigits(r.Holders-1)
 		}
 		if r.Mode == locks.ModeSemaphore {
-			row.MoreHolders = strings.TrimSpace(row.MoreHolders + " (" + formatInt(r.Used) + " of " + formatInt(r.Slots) + " slots)")
+			row.MoreHolders = strings.TrimSpace(row.MoreHolders + " (" + explain.GroupDigits(r.Used) + " of " + explain.GroupDigits(r.Slots) + " slots)")
 		}
 		left, held := max(r.LeaseEnds.Sub(at), 0), at.Sub(r.HeldSince)
-		row.HeldFor, row.Lease = formatDuration(held), formatDuration(left)
+		row.HeldFor, row.Lease = explain.RoughDuration(held), explain.RoughDuration(left)
 	}
 	if r.Waiters > 0 {
-		row.OldestWait = formatDuration(at.Sub(r.OldestWait))
+		row.OldestWait = explain.RoughDuration(at.Sub(r.OldestWait))
 	}
 	return row
 }

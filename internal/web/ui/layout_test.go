@@ -23,7 +23,7 @@ func TestTilesFitTheirValues(t *testing.T) {
 		b.Run(chromedp.EmulateViewport(width, 860))
 		clipped := evalJS[[]string](b, `(() => {
 			const values = [...document.querySelectorAll(".tile .value")];
-			values[2].textContent = "58 min 58 s";
+			values[2].textContent = "58m58s";
 			values[3].textContent = "1,000,000/s";
 			return values.filter((e) => e.scrollWidth > e.clientWidth).map((e) => e.textContent);
 		})()`)

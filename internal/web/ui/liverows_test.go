@@ -22,7 +22,7 @@ const jsRowChecker = `window.checker = {
 	id: (row) => (row.closest("section")?.querySelector("h2, h3").firstChild.textContent ?? "") + " " + row.dataset.id,
 	links: (row) => [...row.querySelectorAll("a")].map((a) => a.getAttribute("href")).join(" "),
 	describe(page) {
-		const withoutDurations = (text) => text.replace(/[\d.]+ (µs|ms|s|min|h)|\s/g, "");
+		const withoutDurations = (text) => text.replace(/[\d.]+(µs|ms|s|m|h)|\s/g, "");
 		return this.rows(page).map((row) => [this.id(row), this.links(row), withoutDurations(row.textContent)]).join("\n");
 	},
 	mark(n) {

@@ -16,26 +16,6 @@ import (
 	"holdfast/internal/node/feed"
 )
 
-func TestFormatDuration(t *testing.T) {
-	for d, want := range map[time.Duration]string{
-		-time.Second: "0 s", 0: "0 s", 900: "0 µs", 3 * time.Microsecond: "3 µs", 250 * time.Millisecond: "250 ms",
-		time.Second: "1 s", 9990 * time.Millisecond: "9.9 s", 59 * time.Second: "59 s", time.Minute: "1 min",
-		61 * time.Second: "1 min 1 s", 2*time.Hour + 5*time.Minute + time.Second: "2 h 5 min", 50 * time.Hour: "2 d 2 h", 24 * time.Hour: "1 d",
-	} {
-		if got := formatDuration(d); got != want {
-			t.Errorf("%v: %q, want %q", d, got, want)
-		}
-	}
-}
-
-func TestFormatInt(t *testing.T) {
-	for n, want := range map[int64]string{0: "0", 999: "999", 1000: "1,000", 1234567: "1,234,567", -1000: "-1,000"} {
-		if got := formatInt(n); got != want {
-			t.Errorf("%d: %q", n, got)
-		}
-	}
-}
-
 // Invisible characters are replaced with their code points, and ordinary text in any script is
 // unchanged.
 func TestSplitInvisible(t *testing.T) {
@@ -85,25 +65,25 @@ func TestDescribeNextEvent(t *testing.T) {
 		want string
 	}{
 		{locks.KeyView{HoldersTotal: 1, Holders: []locks.HolderView{{Lease: time.Minute, Liveness: locks.Liveness{Connection: locks.Connected}}}},
-			"Its holder keeps it for as long as it extends the lease, which has 1 min left."},
+			"Its holder keeps it for as long as it extends the lease, which has 1m left."},
 		{locks.KeyView{HoldersTotal: 1, Holders: []locks.HolderView{{Lease: time.Minute, Liveness: locks.Liveness{Connection: locks.Disconnected}}}},
-			"Unless its holder returns, the lease expires in 1 min."},
+			"Unless its holder returns, the lease expires in 1m."},
 		{locks.KeyView{}, "The next request for this key is granted immediately."},
 		{locks.KeyView{WaitersTotal: 1, Waiters: []locks.WaiterView{waiter("w", 0)}}, "It is about to be granted to the first waiter."},
 		{locks.KeyView{HoldersTotal: 1, Holders: []locks.HolderView{holder(time.Minute)}},
-			"If its holder does nothing, the lease expires in 1 min."},
+			"If its holder does nothing, the lease expires in 1m."},
 		{locks.KeyView{HoldersTotal: 2, Holders: []locks.HolderView{finished, finished}},
-			"Its holders have finished, and the first hold ends by itself in 1 min."},
+			"Its holders have finished, and the first hold ends by itself in 1m."},
 		{locks.KeyView{HoldersTotal: 2, Holders: []locks.HolderView{finished, holder(time.Hour)}},
-			"If its holders do nothing, the first lease expires in 1 min."},
+			"If its holders do nothing, the first lease expires in 1m."},
 		{locks.KeyView{HoldersTotal: 2, Holders: []locks.HolderView{holder(time.Hour), holder(time.Minute)}},
-			"If its holders do nothing, the first lease expires in 1 min."},
+			"If its holders do nothing, the first lease expires in 1m."},
 		{locks.KeyView{HoldersTotal: 1, Holders: []locks.HolderView{holder(time.Minute)}, WaitersTotal: 1, Waiters: []locks.WaiterView{waiter("w", 0)}},
-			"If its holder does nothing, the lease expires in 1 min. The first waiter is next."},
+			"If its holder does nothing, the lease expires in 1m. The first waiter is next."},
 		{locks.KeyView{HoldersTotal: 1, Holders: []locks.HolderView{holder(time.Minute)}, WaitersTotal: 1, Waiters: []locks.WaiterView{waiter("", 0)}},
-			"If its holder does nothing, the lease expires in 1 min. The first waiter is next."},
+			"If its holder does nothing, the lease expires in 1m. The first waiter is next."},
 		{locks.KeyView{HoldersTotal: 1, Holders: []locks.HolderView{holder(time.Minute)}, WaitersTotal: 1, Waiters: []locks.WaiterView{waiter("w\u202e", time.Second)}},
-			"If its holder does nothing, the lease expires in 1 min. The first waiter is next, but it times out sooner, in 1 s."},
+			"If its holder does nothing, the lease expires in 1m. The first waiter is next, but it times out sooner, in 1s."},
 	} {
 		if got := describeNextEvent(&c.view); got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)
@@ -136,7 +116,7 @@ func TestCharts(t *testing.T) {
 		{At: at.Add(time.Second), Role: node.Active, Held: 5, Grants: 30, Releases: 7},
 		{At: at.Add(2 * time.Second), Role: node.Active, Held: 5, Grants: 12},
 	}, true)
-	if want := "Grants and releases in the last 3 s: grants 12/s now, at most 30/s; releases 0/s now, at most 7/s."; c[0].Summary != want {
+	if want := "Grants and releases in the last 3s: grants 12/s now, at most 30/s; releases 0/s now, at most 7/s."; c[0].Summary != want {
 		t.Errorf("it says %q", c[0].Summary)
 	}
 	if c[0].Lines[0].Path != "M300 40L600 76" || c[0].MaxLabel != "50/s" {

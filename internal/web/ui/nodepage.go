@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"time"
 
+	"holdfast/internal/base/explain"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
 )
@@ -51,10 +52,10 @@ func nodeDetails(st *node.Status, f *layout) []labeledValue {
 		{"Role", st.Role.String() + " for " + formatAge(f.now, st.Since) + ": " + st.Reason},
 		{"Epoch", formatToken(st.Epoch)},
 		{"Cluster version", fmt.Sprint(st.ClusterVersion.InForce)},
-		{"Events in this epoch", formatInt(st.Seq)},
-		{"Default lease", formatDuration(st.DefaultLease)},
-		{"Maximum lease", formatDuration(st.MaxLease)},
-		{"Reattach grace", formatDuration(st.ReattachGrace)},
+		{"Events in this epoch", explain.GroupDigits(st.Seq)},
+		{"Default lease", explain.RoughDuration(st.DefaultLease)},
+		{"Maximum lease", explain.RoughDuration(st.MaxLease)},
+		{"Reattach grace", explain.RoughDuration(st.ReattachGrace)},
 	}
 }
 
@@ -68,7 +69,7 @@ func certificateDetails(current func() Certificate, at time.Time) []labeledValue
 	if days := int(c.NotAfter.Sub(at).Hours() / 24); c.NotAfter.Before(at) {
 		end = "expired on " + newDisplayTime(c.NotAfter).Full
 	} else {
-		end += ", for another " + pluralize(days, "day")
+		end += ", for another " + explain.Pluralize(days, "day")
 	}
 	issuer := c.Issuer
 	if issuer == c.Subject {
@@ -89,7 +90,7 @@ func limitRows(st *node.Status, c *locks.Config, connections int) []limitRow {
 		r.High = r.UsedPercent >= highUsagePercent
 		return r
 	}
-	count := func(n int64) string { return formatInt(n) }
+	count := func(n int64) string { return explain.GroupDigits(n) }
 	return []limitRow{
 		row("Keys", "HOLDFAST_MAX_KEYS", int64(st.Stats.Keys), int64(c.MaxKeys), count),
 		row("Key bytes", "HOLDFAST_MAX_KEY_BYTES", st.Stats.KeyBytes, c.MaxKeyBytes, formatBytes),

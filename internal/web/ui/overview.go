@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/internal/base/explain"
 	"holdfast/internal/base/membership"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
@@ -112,11 +113,11 @@ func orDefault(text, other string) string {
 func keyTiles(n keyCounts, top *topKeys) []tile {
 	longest, url := "–", "/ui/locks?sort=oldest_wait"
 	if len(top.waitedLongest) > 0 {
-		longest, url = formatDuration(top.at.Sub(top.waitedLongest[0].OldestWait)), keyURL(top.waitedLongest[0].Key)
+		longest, url = explain.RoughDuration(top.at.Sub(top.waitedLongest[0].OldestWait)), keyURL(top.waitedLongest[0].Key)
 	}
 	return []tile{
-		{"Held", formatInt(n.held), "on " + pluralize(n.keys, "key"), "/ui/locks?state=held"},
-		{"Waiting", formatInt(n.waiting), "", "/ui/locks?min_waiters=1&sort=waiters"},
+		{"Held", explain.GroupDigits(n.held), "on " + explain.Pluralize(n.keys, "key"), "/ui/locks?state=held"},
+		{"Waiting", explain.GroupDigits(n.waiting), "", "/ui/locks?min_waiters=1&sort=waiters"},
 		{"Longest wait", longest, "now", url},
 	}
 }
@@ -133,15 +134,15 @@ func activityTiles(st *node.Status, clients []node.Client, samples []node.Sample
 		expired += uint64(samples[i].Expiries)
 	}
 	all := []tile{
-		{"Grants", formatInt(last.Grants) + "/s", "", ""},
-		{"Timeouts", formatInt(last.Timeouts) + "/s", "", "/ui/events?kind=timeout"},
-		{"Expired leases", formatInt(expired), "in 10 min", "/ui/events?kind=expired"},
-		{"Connections", formatInt(st.Sessions), summarizeTransports(clients), "/ui/clients"},
+		{"Grants", explain.GroupDigits(last.Grants) + "/s", "", ""},
+		{"Timeouts", explain.GroupDigits(last.Timeouts) + "/s", "", "/ui/events?kind=timeout"},
+		{"Expired leases", explain.GroupDigits(expired), "in 10m", "/ui/events?kind=expired"},
+		{"Connections", explain.GroupDigits(st.Sessions), summarizeTransports(clients), "/ui/clients"},
 	}
 	if limited {
 		all[0].Note = "across all keys"
 		all[1].Note = "across all keys"
-		all[2].Note = "in 10 min, across all keys"
+		all[2].Note = "in 10m, across all keys"
 		all[3].URL = ""
 	}
 	if !serves(st.Role) {
@@ -149,7 +150,7 @@ func activityTiles(st *node.Status, clients []node.Client, samples []node.Sample
 		all[0].Note = "not active"
 		all[1].Value = "–"
 		all[1].Note = "not active"
-		all[2].Note = strings.Replace(all[2].Note, "10 min", formatDuration(time.Duration(len(samples))*time.Second), 1)
+		all[2].Note = strings.Replace(all[2].Note, "10m", explain.RoughDuration(time.Duration(len(samples))*time.Second), 1)
 		all[3].Note = strings.TrimSpace(all[3].Note + " to this node")
 	}
 	return all
@@ -163,7 +164,7 @@ func summarizeTransports(clients []node.Client) string {
 	}
 	var words []string
 	for name, n := range counts {
-		words = append(words, formatInt(n)+" "+name)
+		words = append(words, explain.GroupDigits(n)+" "+name)
 	}
 	slices.Sort(words)
 	return strings.Join(words, ", ")
@@ -206,7 +207,7 @@ func nodeRows(members []node.Member, q *node.Quorum, at node.ActiveNode, now tim
 
 func newNodeRow(m *node.Member, now time.Time, frozen bool) nodeRow {
 	row := nodeRow{
-		Rank: formatInt(m.Rank + 1), Name: m.Name, Self: m.Self, Role: roleBadge(m.Role, frozen), Version: orDefault(m.Version, "–"),
+		Rank: explain.GroupDigits(m.Rank + 1), Name: m.Name, Self: m.Self, Role: roleBadge(m.Role, frozen), Version: orDefault(m.Version, "–"),
 		Since: formatAge(now, m.Since), SinceAt: newDisplayTime(m.Since), Lag: "–",
 		Synced: m.Synced, Reason: orDefault(m.Reason, "–"), Refused: m.Refused,
 		Disk: orDefault(string(m.Disk), "unknown"), SlowDisk: m.Disk == node.DiskSlow,
@@ -225,12 +226,12 @@ func newNodeRow(m *node.Member, now time.Time, frozen bool) nodeRow {
 		row.URL = m.HTTP[0] + "/"
 	}
 	if m.Epoch != 0 {
-		row.Position = "epoch " + formatToken(m.Epoch) + ", seq " + formatInt(m.Seq)
+		row.Position = "epoch " + formatToken(m.Epoch) + ", seq " + explain.GroupDigits(m.Seq)
 	}
 	switch {
 	case m.Role == node.Active: // lag is measured against it
 	case m.Alive && m.Behind > 0:
-		row.Lag, row.LagTime = pluralize(int(m.Behind), "event"), formatDuration(m.Lag)
+		row.Lag, row.LagTime = explain.Pluralize(int(m.Behind), "event"), explain.RoughDuration(m.Lag)
 	case m.Alive && m.Synced:
 		row.Lag = "in sync"
 	case m.Alive:

@@ -51,7 +51,7 @@ func (u *UI) serveOwner(w http.ResponseWriter, r *http.Request) {
 	o := u.cfg.Node.Owner(name, viewer.caller)
 	now := u.cfg.Node.Now()
 	p := ownerPage{layout: u.newLayout(r, "", "Owner"), Name: name, Truncated: o.ChainTruncated, HoldsTotal: o.HoldsTotal}
-	p.Summary = "holds " + pluralize(o.HoldsTotal, "lock") + ", waits for " + formatInt(o.WaitsTotal)
+	p.Summary = "holds " + explain.Pluralize(o.HoldsTotal, "lock") + ", waits for " + explain.GroupDigits(o.WaitsTotal)
 	holder := func(key string, c *locks.Claim) holderRow {
 		h := c.Holder(now)
 		row := newHolderRow(key, &h, now, viewer.isOperator, false)
@@ -59,7 +59,7 @@ func (u *UI) serveOwner(w http.ResponseWriter, r *http.Request) {
 		return row
 	}
 	for _, l := range o.Chain {
-		row := chainRow{Link: l, Waited: formatDuration(now.Sub(l.Since))}
+		row := chainRow{Link: l, Waited: explain.RoughDuration(now.Sub(l.Since))}
 		row.ID = rowID(viewer.isOperator, l.Key, l.Owner, l.Since, l.Blocker.Token, l.Blocker.Origin.Owner)
 		row.Need = explain.Wait{Shared: l.Shared, Limit: l.Limit, Weight: int(l.Weight), Ahead: l.Position - 1, Readers: l.Readers, Capacity: l.Capacity, InUse: l.InUse}.Need()
 		if l.Blocker.Token != 0 {
@@ -68,7 +68,7 @@ func (u *UI) serveOwner(w http.ResponseWriter, r *http.Request) {
 		p.Chain = append(p.Chain, row)
 	}
 	for _, h := range o.Holds[:min(len(o.Holds), maxHolderRows)] {
-		p.Holds = append(p.Holds, holdRow{h.Key, formatInt(h.Waiters), holder(h.Key, &h.Claim)})
+		p.Holds = append(p.Holds, holdRow{h.Key, explain.GroupDigits(h.Waiters), holder(h.Key, &h.Claim)})
 	}
 	p.History = viewer.findHistory(history.Query{Owner: name, Limit: maxRecentRecords}, url.Values{"owner": {name}})
 	if o.HoldsTotal+o.WaitsTotal+len(p.History.Rows) == 0 {

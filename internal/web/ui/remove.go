@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 
+	"holdfast/internal/base/explain"
 	"holdfast/internal/locks"
 )
 
@@ -52,7 +53,7 @@ func (u *UI) newRemovePage(r *http.Request, key, ticket string) removePage {
 	p.Live = false
 	for i := range v.Waiters {
 		if w := &v.Waiters[i]; !w.Ticket.IsZero() && hex.EncodeToString(w.Ticket[:]) == ticket {
-			p.NoWaiter, p.Position = false, formatInt(w.Position)
+			p.NoWaiter, p.Position = false, explain.GroupDigits(w.Position)
 			p.Owner = w.Origin.Owner
 			p.Remote = orDefault(w.Origin.Remote, "–")
 			p.Waited = formatWholeSeconds(now.Sub(w.Since))

@@ -77,7 +77,7 @@ func newSlotMap(v *locks.KeyView, now locks.Time) *slotMap {
 	if drawn == 0 {
 		return nil
 	}
-	m := &slotMap{Summary: formatInt(v.Used) + " in use, " + formatInt(max(int(v.Slots)-v.Used, 0)) + " free", Undrawn: v.Used - drawn}
+	m := &slotMap{Summary: explain.GroupDigits(v.Used) + " in use, " + explain.GroupDigits(max(int(v.Slots)-v.Used, 0)) + " free", Undrawn: v.Used - drawn}
 	if len(uses) <= maxSlotCards {
 		m.Cards = slotRuns(uses, 1)
 		return m

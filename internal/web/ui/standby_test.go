@@ -67,7 +67,7 @@ func TestStandbySaysOnlyWhatItKnows(t *testing.T) {
 		{"/ui/deadlocks", "None. A cycle", "None that this node knows of. A cycle"},
 		{"/ui/events?kind=limit", "No recent events match the filter.", "None that this node knows of."},
 		{"/ui/clients?q=nobody", "No client is connected.", "No client is connected to this node."},
-		{"/", "2 events 1 ms", "None that this node knows of."},
+		{"/", "2 events 1ms", "None that this node knows of."},
 	} {
 		squeeze := strings.NewReplacer(" ", "").Replace
 		if text := active.textOf(t, c.path); !strings.Contains(squeeze(text), squeeze(c.claim)) || strings.Contains(text, c.instead) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/internal/base/explain"
 	"holdfast/internal/locks"
 	"holdfast/internal/node/history"
 )
@@ -81,6 +82,6 @@ func (t *timeline) newBar(kind, verb string, start time.Time, length time.Durati
 	width := max(percent(length), minBarPercent)
 	return timelineBar{
 		Kind: kind, X: fmt.Sprintf("%.2f%%", min(percent(start.Sub(t.from)), 100-width)), Width: fmt.Sprintf("%.2f%%", width),
-		Title: verb + " " + formatDuration(length) + " from " + newDisplayTime(start).Full,
+		Title: verb + " " + explain.RoughDuration(length) + " from " + newDisplayTime(start).Full,
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/internal/base/explain"
 	"holdfast/internal/locks"
 )
 
@@ -91,16 +92,16 @@ func (vw viewer) topLists(top *topKeys) []topList {
 	waiting := topList{Title: "Waiting longest", Relation: "wanted by", EmptyText: "No waiters.", URL: "/ui/locks?min_waiters=1&sort=oldest_wait"}
 	for _, r := range top.waitedLongest {
 		if v, _, _ := vw.ui.cfg.Node.View([]byte(r.Key), 0, 1); len(v.Waiters) > 0 {
-			waiting.Rows = append(waiting.Rows, topListRow{Key: r.Key, Owner: v.Waiters[0].Origin.Owner, Value: formatDuration(top.at.Sub(v.Waiters[0].Since))})
+			waiting.Rows = append(waiting.Rows, topListRow{Key: r.Key, Owner: v.Waiters[0].Origin.Owner, Value: explain.RoughDuration(top.at.Sub(v.Waiters[0].Since))})
 		}
 	}
 	held := topList{Title: "Held longest", Relation: "held by", EmptyText: "No locks are held.", URL: "/ui/locks?sort=held_for"}
 	for _, r := range top.heldLongest {
-		held.Rows = append(held.Rows, vw.heldKeyRow(&r, formatDuration(top.at.Sub(r.HeldSince))))
+		held.Rows = append(held.Rows, vw.heldKeyRow(&r, explain.RoughDuration(top.at.Sub(r.HeldSince))))
 	}
 	crowded := topList{Title: "Most waiters", Relation: "held by", EmptyText: "No waiters.", URL: "/ui/locks?sort=waiters"}
 	for _, r := range top.mostWaiters {
-		crowded.Rows = append(crowded.Rows, vw.heldKeyRow(&r, formatInt(r.Waiters)))
+		crowded.Rows = append(crowded.Rows, vw.heldKeyRow(&r, explain.GroupDigits(r.Waiters)))
 	}
 	return []topList{waiting, held, crowded}
 }
@@ -118,7 +119,7 @@ func (vw viewer) recentExpiries(now time.Time) topList {
 	list := topList{Title: "Expired in the last hour", Relation: "lost by", EmptyText: "No expiries.", URL: "/ui/events?kind=expired"}
 	for _, e := range vw.recentEvents(EventFilter{Kind: "expired"}, topListSize) {
 		if age := now.Sub(e.At); age < time.Hour {
-			list.Rows = append(list.Rows, topListRow{ID: e.rowID(), Key: e.Key, Owner: e.Owner, Value: formatDuration(age) + " ago"})
+			list.Rows = append(list.Rows, topListRow{ID: e.rowID(), Key: e.Key, Owner: e.Owner, Value: explain.RoughDuration(age) + " ago"})
 		}
 	}
 	return list

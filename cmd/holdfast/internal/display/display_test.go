@@ -47,7 +47,7 @@ func TestWriteJSONIsPrintable(t *testing.T) {
 
 func TestFormatSeconds(t *testing.T) {
 	for seconds, want := range map[float64]string{
-		0: "0ms", 0.0304: "30ms", 9.99: "9.9s", 59.9: "59s", 61: "1m01s", 3600: "1h00m", 172800: "2d00h",
+		0: "0s", 0.0304: "30ms", 9.99: "9.9s", 59.9: "59s", 61: "1m1s", 3600: "1h", 172800: "2d",
 	} {
 		if got := FormatSeconds(seconds); got != want {
 			t.Errorf("%v: %s; want %s", seconds, got, want)
