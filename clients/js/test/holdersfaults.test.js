@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { RESIZE, RETRY, TRY, UNUSED, VALUE } from "../src/wire.js";
-import { LOSSLESS, NOWHERE, pack, simulate, sleep } from "./simulated.js";
+import { LOSSLESS, pack, simulate, sleep } from "./simulated.js";
 
 const bytes = (...parts) => Buffer.concat(parts.map((part) => Buffer.from(part)));
 const text = (...parts) => bytes(pack([2, bytes(...parts).length]), ...parts);
