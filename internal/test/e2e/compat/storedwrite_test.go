@@ -25,15 +25,16 @@ var keepStoredSet = flag.Bool("keep-set", false, "add the set of TestWriteStored
 func TestWriteStoredSet(t *testing.T) {
 	harness.FullTier(t)
 	t.Parallel()
+	w := &setWriter{t: t, set: storedSet(t.TempDir()), subnet: 254} // that of no stored set
 	archive := filepath.Join(t.TempDir(), "set.tar.xz")
 	if *keepStoredSet {
 		requireUnknownDowntime(t)
+		w.subnet = len(releasedCommits) - 1
 		archive = storedArchive(previous.name)
 	}
 	if exists(archive) {
 		t.Fatalf("release %s already has its set", previous.name)
 	}
-	w := &setWriter{t: t, set: storedSet(t.TempDir())}
 	w.writeSingleNode("single-stopped", syscall.SIGTERM)
 	w.writeSingleNode("single-killed", syscall.SIGKILL)
 	w.writeCluster("priority", syscall.SIGKILL, ackMode, journalAlways)
@@ -68,6 +69,7 @@ func pack(t *testing.T, set storedSet, archive string) {
 type setWriter struct {
 	t         *testing.T
 	set       storedSet
+	subnet    int
 	usedHosts int
 }
 
@@ -75,7 +77,7 @@ type setWriter struct {
 func (w *setWriter) hosts(count int) (hosts []string) {
 	for range count {
 		w.usedHosts++
-		hosts = append(hosts, fmt.Sprintf("127.254.%d.%d", len(releasedCommits)-1, w.usedHosts))
+		hosts = append(hosts, fmt.Sprintf("127.254.%d.%d", w.subnet, w.usedHosts))
 	}
 	return hosts
 }
