@@ -81,9 +81,9 @@ class Environment(unittest.TestCase):
 
     def test_a_token_file_that_is_not_utf_8_is_refused(self) -> None:
         message = "HOLDFAST_AUTH_TOKEN_FILE: the file holds no usable auth token: save the file as UTF-8"
-        for encoding in "utf-16", "utf-16-le", "latin-1":
-            with self.subTest(encoding), self.assertRaises(ValueError) as raised:
-                config(AUTH_TOKEN_FILE=self.file("token", f"{SECRET}\xe9".encode(encoding)))
+        for content in SECRET.encode("utf-16"), SECRET.encode("utf-16-le"), f"{SECRET}\xe9".encode("latin-1"):
+            with self.subTest(content), self.assertRaises(ValueError) as raised:
+                config(AUTH_TOKEN_FILE=self.file("token", content))
             self.assertEqual(str(raised.exception), message)
 
     def test_what_turns_tls_on(self) -> None:

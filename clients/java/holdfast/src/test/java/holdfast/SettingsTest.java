@@ -26,7 +26,6 @@ import org.junit.jupiter.api.function.Executable;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
-import org.junit.jupiter.params.provider.ValueSource;
 
 /** Arguments, environment variables and auth tokens. */
 @Timeout(value = 90, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
@@ -152,9 +151,9 @@ class SettingsTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"UTF-16", "UTF-16LE", "ISO-8859-1"})
-    void tokenFileThatIsNotUtf8IsRefused(String charset) throws Exception {
-        Path file = Files.writeString(files.resolve("token"), SECRET + "\u00E9", Charset.forName(charset));
+    @CsvSource({"UTF-16, e", "UTF-16LE, e", "ISO-8859-1, \u00E9"})
+    void tokenFileThatIsNotUtf8IsRefused(String charset, String ending) throws Exception {
+        Path file = Files.writeString(files.resolve("token"), SECRET + ending, Charset.forName(charset));
         Exception error = assertThrows(IllegalArgumentException.class, () -> Holdfast.builder().authTokenFile(file));
         assertEquals("authTokenFile: the file holds no usable auth token: save the file as UTF-8", error.getMessage());
     }
