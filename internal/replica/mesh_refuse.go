@@ -182,7 +182,7 @@ func (m *peerMesh) isOutvoted() bool {
 // the node is eligible.
 func (m *peerMesh) IneligibleReason() string {
 	if r := m.outdatedActivePeer(); r != Nobody {
-		return fmt.Sprintf("%s is active and does not support cluster version %d, which this node's data has; upgrade that node, or delete this node's journal", m.cfg.Names[r], m.version)
+		return fmt.Sprintf("%s is active and does not support cluster version %d, which this node needs; do not stop that node before you read docs/running/upgrade.md#nodes-that-do-not-support-the-version", m.cfg.Names[r], m.version)
 	}
 	if m.isOutvoted() {
 		return "at least as many nodes refuse it as accept it, itself included; give all nodes the same settings, or stop the one that has others. Refused: " +

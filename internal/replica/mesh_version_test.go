@@ -70,7 +70,7 @@ func TestOutdatedActiveNodeBlocksPromotion(t *testing.T) {
 	p.setHeartbeat(p.connect(upgraded), Heartbeat{Role: Joining, Active: Nobody})
 	p.dialAsOutdated(Active, 0)
 	p.expect("!Code:duplicate name", "!BecomeActive")
-	if got := p.machine.IneligibleReason(); !strings.Contains(got, "n0 is active and does not support cluster version 1") {
+	if got := p.machine.IneligibleReason(); !strings.Contains(got, "n0 is active and does not support cluster version 1, which this node needs") {
 		t.Errorf("the reason is %q", got)
 	}
 	p.advance(3 * time.Second)
