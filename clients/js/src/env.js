@@ -168,7 +168,7 @@ function readSwitch(value) {
 /** @param {string} file */
 function readCa(file) {
   const pem = readText("HOLDFAST_TLS_CA", file);
-  if (!pem.includes("-----BEGIN CERTIFICATE-----")) throw invalid("HOLDFAST_TLS_CA", "the file holds no PEM certificate");
+  if (!pem.includes("-----BEGIN CERTIFICATE-----")) throw invalid("HOLDFAST_TLS_CA", "the file holds no PEM certificate in UTF-8");
   return pem;
 }
 

@@ -75,7 +75,7 @@ func loadCAs(file string, decode Decoder) (*x509.CertPool, error) {
 	pem := []byte(decode(content))
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(pem) {
-		return nil, cmp.Or(parse.CertificateFile.Mismatch(file, pem), fmt.Errorf("%s holds no PEM certificate", file))
+		return nil, cmp.Or(parse.CertificateFile.Mismatch(file, pem), fmt.Errorf("%s holds no PEM certificate in UTF-8", file))
 	}
 	return pool, nil
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"holdfast/internal/daemon/certs/certstest"
@@ -126,5 +127,15 @@ func TestCertificateIsNotSentToAServerOfAnotherCA(t *testing.T) {
 	}
 	if got := presentedName(t, cfg, []byte("another CA")); got != "" {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestCAInUTF16IsRefusedWithTheEncoding(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "ca.crt")
+	if err := os.WriteFile(file, []byte("\xff\xfe-\x00-\x00"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := loadCAs(file, UTF8); err == nil || !strings.Contains(err.Error(), "UTF-8") {
+		t.Errorf("got %v, want an error that names UTF-8", err)
 	}
 }

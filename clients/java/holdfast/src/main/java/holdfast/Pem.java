@@ -92,7 +92,7 @@ final class Pem {
             throw file.invalid("the file has a damaged certificate");
         }
         if (certificates.isEmpty()) {
-            throw file.invalid("the file has no PEM certificate");
+            throw file.invalid("the file has no PEM certificate in UTF-8");
         }
         return certificates;
     }
