@@ -155,7 +155,7 @@ async function ask(url, signal) {
 
 function show() {
 	const stale = silent || !answers;
-	document.getElementById("stale")?.toggleAttribute("hidden", !stale); // a form forwarded to an older node has none
+	document.getElementById("stale").toggleAttribute("hidden", !stale);
 	if (!pill) return;
 	if (connected === null && !paused) return; // the page says when it was made
 	const age = Math.round((Date.now() - freshAt) / 1000);
