@@ -20,7 +20,6 @@ const (
 	acquirePath    = "/v1/acquire"
 	defaultMaxWait = 50 * time.Second // many proxies time out after a minute without a response
 	maxWaitSetting = "HOLDFAST_HTTP_MAX_WAIT"
-	defaultPoll    = 25 * time.Second // for requests with a ticket
 )
 
 var acquireSchema = params.Acquire(
@@ -72,7 +71,7 @@ type attempt struct {
 	origin     locks.Origin
 	userAgent  string
 	ticket     locks.Ticket // the client's, or a generated one
-	wantsPlain bool         // the client wants plain text, and would mistake a 202 for a grant
+	accepts202 bool         // the client has asked for polling in JSON; any other would mistake a 202 for a grant
 	startedAt  time.Time
 	deadline   time.Time // end of the wait set by the first request with this ticket; zero: none
 
@@ -99,7 +98,7 @@ const (
 func (s *Server) newAttempt(r *http.Request, in params.Lock) *attempt {
 	a := &attempt{
 		server: s, input: in, caller: callerOf(r), origin: s.lockOrigin(r, in.Owner), userAgent: r.UserAgent(),
-		ticket: in.Ticket, wantsPlain: reply.WantsPlain(r), inbox: newInbox(), startedAt: time.Now(),
+		ticket: in.Ticket, accepts202: in.Poll != nil && !reply.WantsPlain(r), inbox: newInbox(), startedAt: time.Now(),
 	}
 	if in.Wait > 0 {
 		a.deadline = a.startedAt.Add(in.Wait)
@@ -136,10 +135,8 @@ func (a *attempt) buildCommand() (c locks.Command, poll time.Duration) {
 	switch {
 	case a.input.Poll != nil:
 		return c, min(*a.input.Poll, limit)
-	case a.isResumable() && a.wantsPlain:
-		return c, limit
 	case a.isResumable():
-		return c, min(defaultPoll, limit)
+		return c, limit
 	}
 	if c.Wait == 0 || c.Wait > limit {
 		c.Wait = limit
@@ -177,7 +174,7 @@ func (a *attempt) run(ctx context.Context, number uint64) waitOutcome {
 		return waitReleased
 	}
 	outcome := a.awaitResult(ctx, poll)
-	if outcome == waitPollEnded && !a.wantsPlain && !a.isResumable() {
+	if outcome == waitPollEnded && a.accepts202 && !a.isResumable() {
 		outcome = a.publishTicket(ctx)
 	}
 	closeSession(a.sess)
@@ -262,7 +259,7 @@ func (a *attempt) buildResponse(r *http.Request, outcome waitOutcome) *reply.Res
 	case outcome == waitReleased:
 		s.releaseTicket(r, key, a.ticket) // if this fails, the claim ends with its grace period or lease
 		return ticketReleasedResponse(key)
-	case result.Code == locks.NotGranted && !result.Held, outcome == waitPollEnded && a.wantsPlain:
+	case result.Code == locks.NotGranted && !result.Held, outcome == waitPollEnded && !a.accepts202:
 		return a.timeoutResponse(r)
 	case outcome == waitDecided && result.Code != locks.Granted:
 		return s.errorResponse(r, key, result)

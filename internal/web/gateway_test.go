@@ -176,7 +176,9 @@ func TestMaxWait(t *testing.T) {
 		{0, "&poll=51", "*/*", 0, "400", true},
 		{10 * time.Minute, "&wait=300", "*/*", 300, "409", false},
 		{10 * time.Minute, "&poll=500", "*/*", 500, "202", false},
-		{10 * time.Second, ticket, "*/*", 10, "202", false},
+		{10 * time.Second, ticket, "*/*", 10, "409", true},
+		{0, ticket + "&wait=300", "*/*", 50, "409", true},
+		{10 * time.Second, ticket + "&poll=10", "*/*", 10, "202", false},
 		{10 * time.Second, "&poll=25", "*/*", 10, "202", false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
