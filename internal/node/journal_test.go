@@ -50,6 +50,8 @@ func (j *memJournal) AppendChunk(now replica.Time, at replica.Position, head, ru
 	j.Append(now, at, head, run)
 }
 
+func (j *memJournal) SetLastNode(bool) {}
+
 func (j *memJournal) Invalidate() { j.invalidations++ }
 
 // lastPosition returns the position of the last entry.

@@ -71,6 +71,7 @@
 //	The cluster's identity                                 mesh_identity.go
 //	Clock skew                                             mesh_skew.go
 //	Election rules 1 to 5, starting an epoch               election.go
+//	The wait for peers after a restart                     restart.go
 //	Receiving the stream and snapshots                     follow.go
 //	Sending the stream, snapshots and offered states       stream.go
 //	Acknowledgements, the gate, trimming tombstones        gate.go

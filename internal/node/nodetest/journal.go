@@ -39,3 +39,6 @@ func (g *Gate) AppendChunk(replica.Time, replica.Position, []byte, []byte, bool,
 
 // Invalidate does nothing.
 func (g *Gate) Invalidate() {}
+
+// SetLastNode does nothing.
+func (g *Gate) SetLastNode(bool) {}

@@ -23,7 +23,7 @@ func TestDirectoryIsFsynced(t *testing.T) {
 			synced = slices.Equal(names, []string{journalName})
 			return result
 		}
-		o := newFakeOwner(mustOpen(t, osDir(dir)))
+		o := newFakeOwner(mustOpen(t, newOSDir(dir)))
 		w := &writer{Log: o.log, owner: o}
 		for w.step() {
 		}
@@ -81,16 +81,13 @@ func TestSetAside(t *testing.T) {
 // A journal that has lost its name counts as a failed write, even while nothing is appended.
 func TestDeletedJournalIsWrittenAgain(t *testing.T) {
 	for name, remove := range map[string]func(dir, path string) error{
-		"deleted": func(_, path string) error { return os.Remove(path) },
-		"replaced": func(_, path string) error {
-			return errors.Join(os.Rename(path, path+".1"), os.WriteFile(path, nil, 0o600))
-		},
+		"deleted":           func(_, path string) error { return os.Remove(path) },
 		"deleted directory": func(dir, _ string) error { return os.RemoveAll(dir) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			synctest.Test(t, func(t *testing.T) {
-				o := newFakeOwner(mustOpen(t, osDir(dir)))
+				o := newFakeOwner(mustOpen(t, newOSDir(dir)))
 				stop, ended := startRun(t, o.log, o)
 				defer func() { stop(); <-ended }()
 				o.set(1, 7)
@@ -115,7 +112,7 @@ func TestDeletedJournalIsWrittenAgain(t *testing.T) {
 				if _, failures := o.reports(); len(failures) != 2 || failures[0] == nil || failures[1] != nil {
 					t.Errorf("reported %v, want a failure and its end", failures)
 				}
-				if state, _ := replayState(t, mustOpen(t, osDir(dir))); state[1] != 7 {
+				if state, _ := replayState(t, mustOpen(t, newOSDir(dir))); state[1] != 7 {
 					t.Errorf("the new journal has %v", state)
 				}
 			})
@@ -128,7 +125,7 @@ func TestJournalDeletedJustBeforeTheStop(t *testing.T) {
 	for _, beforeStop := range []time.Duration{0, verifyInterval + retryDelay/2} {
 		dir := t.TempDir()
 		synctest.Test(t, func(t *testing.T) {
-			o := newFakeOwner(mustOpen(t, osDir(dir)))
+			o := newFakeOwner(mustOpen(t, newOSDir(dir)))
 			stop, ended := startRun(t, o.log, o)
 			o.set(1, 7)
 			synctest.Wait()
@@ -138,9 +135,85 @@ func TestJournalDeletedJustBeforeTheStop(t *testing.T) {
 			time.Sleep(beforeStop)
 			stop()
 			<-ended
-			if state, _ := replayState(t, mustOpen(t, osDir(dir))); state[1] != 7 {
+			if state, _ := replayState(t, mustOpen(t, newOSDir(dir))); state[1] != 7 {
 				t.Errorf("stopped after %v: the journal has %v", beforeStop, state)
 			}
 		})
+	}
+}
+
+// A disk that is mounted late brings the journal of an earlier run.
+func TestForeignJournalIsNeverOverwritten(t *testing.T) {
+	for name, before := range map[string]func(w *writer, dir string){
+		"before the first file is written": func(*writer, string) {},
+		"while the file is in use":         func(w *writer, _ string) { finishFile(w) },
+		"while the state is replaced": func(w *writer, _ string) {
+			finishFile(w)
+			w.Invalidate()
+		},
+		"after the file was deleted": func(w *writer, dir string) {
+			finishFile(w)
+			os.Remove(filepath.Join(dir, journalName))
+			time.Sleep(verifyInterval)
+			w.step()
+		},
+	} {
+		for _, hadJournal := range []bool{false, true} {
+			dir := t.TempDir()
+			synctest.Test(t, func(t *testing.T) {
+				if hadJournal {
+					earlier := newFakeOwner(mustOpen(t, newOSDir(dir)))
+					w := &writer{Log: earlier.log, owner: earlier}
+					finishFile(w)
+					w.close()
+				}
+				o := newFakeOwner(mustOpen(t, newOSDir(dir)))
+				w := &writer{Log: o.log, owner: o}
+				before(w, dir)
+				path := filepath.Join(dir, journalName)
+				if err := errors.Join(os.WriteFile(path+".1", []byte("other locks"), 0o600), os.Rename(path+".1", path)); err != nil {
+					t.Fatal(err)
+				}
+				for range 3 {
+					time.Sleep(retryDelay)
+					finishFile(w)
+				}
+				w.close()
+				if text, _ := os.ReadFile(path); string(text) != "other locks" || !w.foundForeignFile() {
+					t.Errorf("%s: the file has %.20q, and the failure is %v", name, text, w.failure)
+				}
+			})
+		}
+	}
+}
+
+func finishFile(w *writer) {
+	for w.step() {
+	}
+}
+
+func TestLastNodeFlagIsThatOfTheLastEntry(t *testing.T) {
+	dir := t.TempDir()
+	want := false
+	for _, step := range []struct {
+		set      []bool
+		graceful bool
+	}{{nil, true}, {[]bool{true}, false}, {nil, true}, {nil, false}, {[]bool{false}, false}, {[]bool{false, true}, true}, {[]bool{false}, true}} {
+		o := newFakeOwner(mustOpen(t, newOSDir(dir)))
+		w := &writer{Log: o.log, owner: o}
+		finishFile(w)
+		for _, want = range step.set {
+			o.log.SetLastNode(want)
+			o.set(1, 7)
+			w.step()
+		}
+		if step.graceful {
+			w.close()
+		} else {
+			w.currentFile.file.Close()
+		}
+		if got := mustOpen(t, newOSDir(dir)).WasLastNode(); got != want {
+			t.Fatalf("after %+v: %t", step, got)
+		}
 	}
 }

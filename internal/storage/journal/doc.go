@@ -12,7 +12,7 @@
 //
 // A new file is also written at every start and after every error. Nothing is ever appended to a
 // file after a failed write or fsync, because a later fsync may succeed without making the earlier
-// data durable.
+// data durable. It replaces only the journal that this process has read or written: see ErrForeign.
 //
 // # Record format
 //
@@ -21,7 +21,7 @@
 // write:
 //
 //	version   1 byte
-//	flags     1 byte: wall clock synchronised, snapshot complete
+//	flags     1 byte: wall clock synchronised, snapshot complete, last node of its cluster
 //	boot      16-byte boot ID, then nanoseconds since boot, u64
 //	wall      nanoseconds since 1970, u64
 //	number    uvarint, 1 for the file's first record

@@ -23,7 +23,7 @@ func writeAndCompact(o *fakeOwner) {
 
 func TestCrashAtEveryFileOperation(t *testing.T) {
 	dir := t.TempDir()
-	o, disk := newFakeOwner(mustOpen(t, osDir(dir))), filetrace.NewDisk(t, dir)
+	o, disk := newFakeOwner(mustOpen(t, newOSDir(dir))), filetrace.NewDisk(t, dir)
 	defer disk.Close()
 	renames := 0
 	checkCrashes := func(op any) {
@@ -56,7 +56,7 @@ func TestRenameReportsEveryError(t *testing.T) {
 		dir := t.TempDir()
 		filetrace.Image{newJournalName: ""}.Restore(t, dir)
 		var err error
-		op, failed := filetrace.Failing(t, dir, n, func() { err = osDir(dir).Rename(newJournalName, journalName) })
+		op, failed := filetrace.Failing(t, dir, n, func() { err = newOSDir(dir).Rename(newJournalName, journalName) })
 		if errors.Is(err, syscall.EIO) != failed {
 			t.Errorf("%q fails: error %v", op, err)
 		}

@@ -80,7 +80,7 @@ func (m *memoryFS) Remove(name string) error {
 	return nil
 }
 
-func (m *memoryFS) Verify(string, File) error {
+func (m *memoryFS) Verify(string) error {
 	if m.beforeVerify != nil {
 		return m.beforeVerify()
 	}

@@ -160,7 +160,7 @@ func (s *transcript) Write(logLine []byte) (int, error) {
 
 func (s *transcript) Open(name string) (io.ReadCloser, error) { return s.disk.Open(name) }
 
-func (s *transcript) Verify(string, File) error { return nil }
+func (s *transcript) Verify(string) error { return nil }
 
 func (s *transcript) Create(name string) (File, error) {
 	if err := s.call("create %s", name); err != nil {

@@ -3,6 +3,7 @@ package journal
 import (
 	"io"
 	"os"
+	"path/filepath"
 )
 
 // View is a read-only FileSystem that shows the journal as it was when NewView was called. Without
@@ -17,7 +18,7 @@ type View struct {
 // NewView opens the journal in dir. Open returns any error.
 func NewView(dir string) *View {
 	v := &View{}
-	if v.file, v.err = os.Open(osDir(dir).path(journalName)); v.err == nil {
+	if v.file, v.err = os.Open(filepath.Join(dir, journalName)); v.err == nil {
 		v.size, v.err = v.file.Seek(0, io.SeekEnd)
 	}
 	return v
@@ -49,6 +50,6 @@ func (v *View) Close() error {
 
 // Exists reports whether dir has a journal.
 func Exists(dir string) bool {
-	_, err := os.Lstat(osDir(dir).path(journalName))
+	_, err := os.Lstat(filepath.Join(dir, journalName))
 	return err == nil
 }

@@ -99,8 +99,8 @@ func (s *simulation) injectFault(kind string) {
 		s.restartAll(3 * time.Second)
 	case "wander":
 		s.injectMovingPartition(s.activeOrRandom())
-	case "power": // power failure: all nodes restart before any node's start grace period ends
-		s.restartAll(s.world.cfg.StartGrace / 2)
+	case "power": // power failure: all nodes restart while the first still waits for them
+		s.restartAll(s.world.cfg.StartGrace * 3)
 	case "full", "active-full":
 		j := p.journal
 		j.fillDisk()

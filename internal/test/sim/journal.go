@@ -19,12 +19,14 @@ type simJournal struct {
 	snapshotting     bool
 	snapshotComplete bool // nextFile has its last snapshot chunk
 	diskFull         bool // writes fail
+	isLastNode       bool
 }
 
 // journalFile is the durable part of a journal, which survives a crash.
 type journalFile struct {
-	entries   []journalEntry
-	writtenAt time.Duration
+	entries     []journalEntry
+	writtenAt   time.Duration
+	wasLastNode bool
 }
 
 type journalEntry struct {
@@ -70,6 +72,8 @@ func (j *simJournal) AppendChunk(now replica.Time, at replica.Position, head, ru
 	}
 }
 
+func (j *simJournal) SetLastNode(isLast bool) { j.isLastNode = isLast }
+
 func (j *simJournal) Invalidate() {
 	j.appendable, j.unsynced, j.snapshotting, j.nextFile = false, nil, false, nil
 }
@@ -90,14 +94,14 @@ func (j *simJournal) run(boot uint64) {
 func (j *simJournal) write() {
 	p := j.proc
 	if j.appendable && len(j.unsynced) > 0 {
-		p.journalFile = journalFile{append(p.journalFile.entries, j.unsynced...), p.world.now}
+		p.journalFile = journalFile{append(p.journalFile.entries, j.unsynced...), p.world.now, j.isLastNode}
 		j.unsynced = nil
 		p.node.OnDurable(lastPosition(p.journalFile.entries))
 	}
 	switch {
 	case j.snapshotting && j.snapshotComplete:
 		failed := !j.appendable
-		p.journalFile = journalFile{j.nextFile, p.world.now}
+		p.journalFile = journalFile{j.nextFile, p.world.now, j.isLastNode}
 		j.appendable, j.snapshotting, j.nextFile, j.unsynced = true, false, nil, nil
 		if failed {
 			p.node.OnJournalError(nil)

@@ -115,7 +115,8 @@ func (c *checker) configure(p *process, cfg *node.Config) {
 	}
 	if p.world.usesJournal {
 		p.clockAtBoot = p.journalFile.resumeTime(p.world.now)
-		cfg.Journal, cfg.JournalFirst = &simJournal{proc: p}, true
+		cfg.Journal, cfg.JournalFirst = &simJournal{proc: p, isLastNode: p.journalFile.wasLastNode}, true
+		cfg.Cluster.Machine.WasLast = p.journalFile.wasLastNode
 	}
 }
 

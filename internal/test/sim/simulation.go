@@ -44,6 +44,9 @@ func newSimulation(seed uint64) *simulation {
 	cfg.LogBytes = []int{1 << 10, 1 << 12, 1 << 16}[r.IntN(3)]
 	cfg.FailbackDelay = time.Duration(r.IntN(1000)) * time.Millisecond
 	cfg.Ack = r.IntN(2) == 0 || s.profile == "ackcrash"
+	if s.profile != "power" && seed%4 != 0 { // so that nodes serve from old journals too
+		cfg.RestartWait = time.Duration(seed%4) * cfg.StartGrace
+	}
 	s.world = &world{
 		rand: rand.New(rand.NewPCG(seed, 1)), cfg: cfg, chunkSize: 1 + r.IntN(4), cutPaths: map[[2]int]bool{}, pathChangedAt: map[[2]int]time.Duration{},
 		extraLatency: map[[2]int]time.Duration{}, clockSkews: make([]time.Duration, n),

@@ -1,0 +1,122 @@
+package sim
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/internal/locks"
+	"holdfast/internal/replica"
+)
+
+// Each script starts with n0 active and all three in sync. Its steps are separated by semicolons:
+//
+//	stop N, crash N, start N   for each digit of N
+//	wipe N                     delete those journals
+//	grant                      the active node grants a new key
+//	slow                       states take seconds to transfer
+//	run D                      advance the clock
+//	waits N                    no node is active, and these say that they wait
+//	serves                     one node is active, and has every grant
+//	forgot                     one node is active, and lacks a grant
+func TestRestartOfAllNodes(t *testing.T) {
+	const stopInOrder = "stop 0; grant; stop 1; grant; stop 2; "
+	for name, script := range map[string]string{
+		"the first node waits for all":          stopInOrder + "start 0; run 50s; waits 0; start 12; run 1s; serves",
+		"two wait for the third":                stopInOrder + "start 0; run 10s; start 1; run 40s; waits 01; start 2; run 1s; serves",
+		"the wait ends":                         stopInOrder + "start 0; run 59s; waits 0; run 2s; forgot",
+		"it ends with that of the first":        stopInOrder + "start 1; run 50s; start 0; run 9s; waits 01; run 2s; forgot",
+		"a peer that leaves again is awaited":   "crash 2; stop 0; grant; crash 1; start 01; run 5s; crash 1; run 2s; start 2; run 5s; waits 02",
+		"a large state is fetched":              stopInOrder + "slow; start 012; run 30s; serves",
+		"all crash":                             "crash 0; grant; crash 12; start 0; run 30s; waits 0; start 12; run 1s; serves",
+		"the last node serves alone":            stopInOrder + "start 2; run 3s; serves",
+		"also after a crash":                    "stop 0; stop 1; grant; crash 2; start 2; run 3s; serves",
+		"and after every restart":               stopInOrder + "start 2; run 3s; grant; stop 2; start 2; run 3s; serves",
+		"another serves from its journal":       stopInOrder + "start 02; run 3s; serves",
+		"it is no longer last once one is back": stopInOrder + "start 02; run 3s; stop 2; grant; crash 0; start 2; run 30s; waits 2",
+		"a crashed peer has not shut down":      "crash 0; stop 1; stop 2; start 2; run 30s; waits 2",
+		"nodes that stop together all wait":     "stop 012; start 1; run 30s; waits 1",
+		"an empty node does not wait":           stopInOrder + "wipe 0; start 0; run 3s; forgot",
+		"unless it would fetch an old journal":  stopInOrder + "wipe 0; start 01; run 30s; waits 01; start 2; run 1s; serves",
+		"a node that has joined does not wait":  "crash 12; start 1; run 3s; grant; crash 0; run 2s; serves",
+	} {
+		t.Run(name, func(t *testing.T) {
+			forThreeNodes(t, func(s *simulation) {
+				w := s.world
+				w.usesJournal, w.keepsTokenMark, w.keyUsages = true, true, nil
+				w.cfg.Ack, w.cfg.RestartWait = true, replica.DefaultConfig().RestartWait
+				w.latency = func() time.Duration { return time.Millisecond }
+				startAll(w.nodes)
+				w.run(3 * time.Second)
+				r := restartScript{simulation: s}
+				for step := range strings.SplitSeq(script, "; ") {
+					if !r.play(step) {
+						s.checker.fail("%q fails", step)
+					}
+				}
+			})
+		})
+	}
+}
+
+type restartScript struct {
+	*simulation
+	granted []string
+}
+
+func (r *restartScript) play(step string) bool {
+	verb, arg, _ := strings.Cut(step, " ")
+	w, active := r.world, r.activeNodes()
+	switch verb {
+	case "run":
+		d, _ := time.ParseDuration(arg)
+		w.run(d)
+	case "slow":
+		w.latency = func() time.Duration { return 400 * time.Millisecond }
+	case "grant":
+		key := "restart/" + strconv.Itoa(len(r.granted))
+		r.granted = append(r.granted, key)
+		return len(active) == 1 && r.submitOnce(active[0], locks.Command{Op: locks.OpAcquire, Key: []byte(key), Lease: time.Hour}).Code == locks.Granted
+	case "serves", "forgot":
+		return len(active) == 1 && (active[0].table.Stats().Held == len(r.granted)) == (verb == "serves")
+	case "waits":
+		waiting := ""
+		for _, p := range w.nodes {
+			if p.up && strings.Contains(p.node.Active().Problem, "may have a newer journal") {
+				waiting += strconv.Itoa(p.rank)
+			}
+		}
+		return len(active) == 0 && waiting == arg
+	default:
+		r.control(verb, arg)
+	}
+	return true
+}
+
+func (r *restartScript) control(verb, ranks string) {
+	for _, digit := range ranks {
+		switch p := r.world.nodes[digit-'0']; {
+		case verb == "start":
+			p.start()
+		case verb == "wipe":
+			p.journalFile = journalFile{}
+		case verb == "stop":
+			p.node.BeginLeave()
+		case p.up:
+			p.crash()
+		}
+	}
+	if verb == "stop" || verb == "crash" {
+		r.world.run(2 * time.Second)
+	}
+}
+
+func (r *restartScript) activeNodes() (active []*process) {
+	for _, p := range r.world.nodes {
+		if p.up && p.machine.Role() == replica.Active {
+			active = append(active, p)
+		}
+	}
+	return active
+}
