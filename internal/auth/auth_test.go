@@ -56,7 +56,7 @@ var (
 // After Replace, a connected caller has the current rights of its token.
 func TestReplace(t *testing.T) {
 	lasting := testToken(SharedTokenName, "first", Operate)
-	lasting.KeepsCallers = true
+	lasting.Grace = time.Hour
 	g := NewGuard([]Token{testToken("ann", "a", Lock), testToken("bob", "b", Lock), lasting})
 	who := func(secret string) *Caller {
 		c, _ := g.Identify([]byte(secret), testAddr, testStart)

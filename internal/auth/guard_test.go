@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 )
 
 // The name is the identity that owns locks and tickets, so connections under the old name must be
@@ -63,7 +64,9 @@ func TestEachChangeOfAToken(t *testing.T) {
 	} {
 		list := func() []Token {
 			first := testToken("a", "first", Lock)
-			first.KeepsCallers = c.keepsCallers
+			if c.keepsCallers {
+				first.Grace = time.Hour
+			}
 			return []Token{first, testToken("a", "second", Lock)}
 		}
 		g := NewGuard(list())

@@ -31,12 +31,13 @@ func tokenLine(name string) string {
 }
 
 // withWatchedTokens runs test in virtual time. The single token is "first", and the named one "ann".
-func withWatchedTokens(t *testing.T, test func(*watchedTokens)) {
+func withWatchedTokens(t *testing.T, test func(*watchedTokens), vars ...string) {
 	t.Chdir(t.TempDir())
 	w := &watchedTokens{t: t}
 	w.write("single", secretPrefix+"first")
 	w.write("tokens", tokenLine("ann"))
-	testenv.Set(t, "HOLDFAST_NATIVE_ADDR=127.0.0.1:0", "HOLDFAST_HTTP_ADDR=127.0.0.1:0", "HOLDFAST_AUTH_TOKEN_FILE=single", "HOLDFAST_TOKENS_FILE=tokens")
+	testenv.Set(t, append([]string{"HOLDFAST_NATIVE_ADDR=127.0.0.1:0", "HOLDFAST_HTTP_ADDR=127.0.0.1:0", "HOLDFAST_AUTH_TOKEN_FILE=single",
+		"HOLDFAST_TOKENS_FILE=tokens", "HOLDFAST_AUTO_RELOAD=true"}, vars...)...)
 	var err error
 	if w.Daemon, err = New(config.Load(config.Sources{}), logging.New(&w.logged, "text", "n1"), "test", Host{}); err != nil {
 		t.Fatal(err)
@@ -46,7 +47,7 @@ func withWatchedTokens(t *testing.T, test func(*watchedTokens)) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		w.t = t
-		go w.watchTokenFiles(ctx)
+		go w.maintainTokens(ctx)
 		test(w)
 	})
 }
@@ -219,10 +220,52 @@ func TestTokenFileThatKeepsChangingDoesNotApply(t *testing.T) {
 	})
 }
 
+func TestEmptyTokensFileRevokesItsLastToken(t *testing.T) {
+	for _, text := range []string{"", "# a comment\n\n"} {
+		withWatchedTokens(t, func(w *watchedTokens) {
+			w.wantAfter(time.Second, "ann", "first")
+			w.write("tokens", text)
+			w.wantAfter(5*time.Second, "ann", "first") // a writer may just have truncated it
+			w.wantAfter(5*time.Second, "first")
+		})
+	}
+}
+
+func TestReplacedSingleTokenEndsAfterFiveMinutes(t *testing.T) {
+	for _, autoReload := range []string{"true", "false"} {
+		withWatchedTokens(t, func(w *watchedTokens) {
+			first, _ := w.auth.Identify([]byte(secretPrefix+"first"), netip.IPv6Loopback(), time.Now())
+			w.write("single", secretPrefix+"second")
+			w.reload()
+			second, _ := w.auth.Identify([]byte(secretPrefix+"second"), netip.IPv6Loopback(), time.Now())
+			w.wantAfter(4*time.Minute, "ann", "second")
+			w.write("tokens", tokenLine("bob"))
+			w.reload() // neither ends nor restarts the grace
+			if w.wantAfter(59*time.Second, "bob", "second"); first.Revoked() {
+				t.Error("revoked early")
+			}
+			if w.wantAfter(6*time.Second, "bob", "second"); !first.Revoked() || second.Revoked() {
+				t.Errorf("revoked: the old token %t, the new one %t", first.Revoked(), second.Revoked())
+			}
+			w.wantLogged(`"tokens revoked"`, 2)
+		}, "HOLDFAST_AUTO_RELOAD="+autoReload)
+	}
+}
+
+func TestLimitingAReplacedTokenEndsItsGrace(t *testing.T) {
+	withWatchedTokens(t, func(w *watchedTokens) {
+		connected, _ := w.auth.Identify([]byte(secretPrefix+"first"), netip.IPv6Loopback(), time.Now())
+		w.write("single", secretPrefix+"second")
+		w.reload()
+		w.write("tokens", tokenLine("first"))
+		if w.reload(); !connected.Revoked() {
+			t.Error("the caller keeps full access")
+		}
+	})
+}
+
 func TestUnusableTokenFileKeepsItsTokens(t *testing.T) {
 	for _, c := range []struct{ file, text, reason string }{
-		{"tokens", "", "has no tokens"},
-		{"tokens", "# a comment\n\n", "has no tokens"},
 		{"tokens", tokenLine("bob") + `{"name":`, "line 2"},
 		{"tokens", "missing", "no such file"},
 		{"single", "\n", "is empty"},
@@ -259,7 +302,7 @@ func TestWatchingFollowsAReload(t *testing.T) {
 		w.write("other", tokenLine("bob"))
 		os.Setenv("HOLDFAST_TOKENS_FILE", "other")
 		w.reload()
-		w.write("other", "")
+		w.write("other", "junk")
 		w.wantAfter(time.Minute, "bob", "first")
 		w.write("other", tokenLine("bob"))
 		w.write("single", secretPrefix+"second")

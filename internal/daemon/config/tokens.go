@@ -11,6 +11,10 @@ import (
 	"holdfast/internal/base/textfile"
 )
 
+// singleTokenGrace is how long open connections outlast the replacement of HOLDFAST_AUTH_TOKEN. Only one
+// such token is valid at a time, so its clients need that time to get the new one.
+const singleTokenGrace = 5 * time.Minute
+
 // AuthEnabled reports whether clients must present an auth token.
 func (c *Config) AuthEnabled() bool { return c.AuthToken != "" || c.TokensFile != "" }
 
@@ -23,10 +27,8 @@ func (c *Config) Tokens() (all []auth.Token, err error) {
 		}
 	}
 	if c.AuthToken != "" {
-		// Replacing this token keeps existing connections open. Otherwise a single shared token
-		// could not be rotated without an outage.
 		all = append(all, auth.Token{
-			Name: auth.SharedTokenName, Hash: auth.HashOf([]byte(c.AuthToken)), Rights: auth.Rights{Scope: auth.Operate}, KeepsCallers: true,
+			Name: auth.SharedTokenName, Hash: auth.HashOf([]byte(c.AuthToken)), Rights: auth.Rights{Scope: auth.Operate}, Grace: singleTokenGrace,
 		})
 	}
 	return all, nil
