@@ -1,7 +1,7 @@
 # Holdfast's image: the daemon, the command line and their licences.
 #
 #   docker build -t holdfast .
-#   docker run --rm -p 127.0.0.1:7620-7621:7620-7621 holdfast
+#   docker run --rm -p 127.0.0.1:7620-7621:7620-7621 -v holdfast:/data -e HOLDFAST_ALLOW_ANONYMOUS=true holdfast
 #
 # Build arguments:
 #   BUILDER   image with Go, where the official one is out of reach
@@ -36,11 +36,13 @@ LABEL org.opencontainers.image.title="Holdfast" \
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build /out/bin/ /bin/
 COPY --from=build /out/licenses/ /licenses/
-# A volume mounted here belongs to the user below: HOLDFAST_DATA_DIR=/data.
+# A volume mounted here belongs to the user below.
 COPY --from=build --chown=65532:65532 /out/data /data
-# Inside a container loopback would reach nobody: -p decides who does.
-ENV HOLDFAST_NATIVE_ADDR=:7620 HOLDFAST_HTTP_ADDR=:7621
+VOLUME /data
+# Inside a container loopback would reach nobody: -p decides who does. STATE_DIRECTORY is the default data directory.
+ENV HOLDFAST_NATIVE_ADDR=:7620 HOLDFAST_HTTP_ADDR=:7621 STATE_DIRECTORY=/data
 EXPOSE 7620 7621
 USER 65532:65532
-HEALTHCHECK --interval=5s --timeout=4s --start-period=10s --retries=3 CMD ["/bin/holdfastd", "healthcheck"]
+# The first node of a restarted cluster waits up to 60 s for its peers.
+HEALTHCHECK --interval=5s --timeout=4s --start-period=90s --retries=3 CMD ["/bin/holdfastd", "healthcheck"]
 ENTRYPOINT ["/bin/holdfastd"]

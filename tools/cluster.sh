@@ -19,8 +19,8 @@ HOLDFAST_PEERS=n1=http://127.0.0.1:7621,n2=http://127.0.0.1:7631,n3=http://127.0
 HOLDFAST_CLUSTER_SECRET=$secret
 HOLDFAST_NATIVE_ADDR=127.0.0.1:$port
 HOLDFAST_HTTP_ADDR=127.0.0.1:$((port + 1))
+HOLDFAST_DATA_DIR=bin/cluster/n$i.$mode
 EOF
-    if [[ $mode == raft ]]; then echo "HOLDFAST_DATA_DIR=bin/cluster/n$i.raft" >>"bin/cluster/n$i.env"; fi
 done
 
 set -m # a process group for each: Ctrl-C reaches this script alone, and a node gets one signal, not two, which would cut its stop short

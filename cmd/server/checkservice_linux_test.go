@@ -66,7 +66,7 @@ func TestCheckService(t *testing.T) {
 	}{
 		"no settings":            {"", "", exitOK, ""},
 		"the unit's directory":   {"HOLDFAST_JOURNAL=always", "", exitOK, ""},
-		"an emptied directory":   {"HOLDFAST_DATA_DIR=", "", exitUsage, "interval requires HOLDFAST_DATA_DIR"},
+		"an emptied directory":   {"HOLDFAST_DATA_DIR=", "", exitOK, ""},
 		"raft":                   {raft, "", exitOK, ""},
 		"raft, emptied journal":  {raft + "HOLDFAST_JOURNAL=", "", exitOK, ""},
 		"raft with a journal":    {raft + "HOLDFAST_JOURNAL=always", "", exitUsage, "applies to priority mode only"},
@@ -76,7 +76,7 @@ func TestCheckService(t *testing.T) {
 		"a comment in a value":   {"HOLDFAST_MAX_LEASE=1h # long", "", exitUsage, `"1h # long"`},
 		"a variable in a path":   {"HOLDFAST_AUTH_TOKEN_FILE=$HOME/token", "", exitUsage, "are not expanded"},
 		"a runtime variable":     {"GOMEMLIMIT=much", "", exitUsage, "GOMEMLIMIT=much"},
-		"reset defaults":         {"HOLDFAST_JOURNAL=always", "Environment=", exitUsage, "always requires HOLDFAST_DATA_DIR"},
+		"reset defaults":         {"HOLDFAST_JOURNAL=always", "Environment=", exitUsage, "HOLDFAST_DATA_DIR: has no default"},
 		"an unset variable":      {"HOLDFAST_MAX_LEASE=soon", "UnsetEnvironment=HOLDFAST_MAX_LEASE", exitOK, ""},
 		"a continued line":       {"", "Environment=A=b \\\n# c\n 'HOLDFAST_MAX_LEASE=very soon'", exitUsage, `"very soon"`},
 		"another section":        {"", "[Unit]\nEnvironment=HOLDFAST_MAX_LEASE=soon", exitOK, ""},
@@ -95,8 +95,8 @@ func TestCheckService(t *testing.T) {
 		"allowed but missing":    {"", "ReadWritePaths=/missing", exitUsage, "/missing does not exist"},
 		"another state":          {"HOLDFAST_DATA_DIR=/var/lib/not-created/a", "StateDirectory=not-created", exitOK, ""},
 		"a missing parent":       {"HOLDFAST_DATA_DIR=/var/lib/holdfast/a/b", "", exitUsage, "will not exist"},
-		"a temporary directory":  {"HOLDFAST_DATA_DIR=/var/tmp/data", "", exitOK, "every restart loses all locks"},
-		"a directory in memory":  {"HOLDFAST_DATA_DIR=/run/not-created", "RuntimeDirectory=not-created", exitOK, "every restart loses all locks"},
+		"a temporary directory":  {"HOLDFAST_DATA_DIR=/var/tmp/data", "", exitUsage, "would lose all locks"},
+		"a directory in memory":  {"HOLDFAST_DATA_DIR=/run/not-created", "RuntimeDirectory=not-created", exitUsage, "would lose all locks"},
 		"a relative directory":   {"HOLDFAST_DATA_DIR=data", "", exitUsage, "add ReadWritePaths=/data"},
 		"another machine's port": {"HOLDFAST_HTTP_ADDR=192.0.2.1:7621", "", exitUsage, "HOLDFAST_HTTP_ADDR: listen tcp 192.0.2.1:7621"},
 		"a port in use":          {"HOLDFAST_HTTP_ADDR=" + running.HTTPAddr, "", exitOK, ""},
@@ -107,19 +107,5 @@ func TestCheckService(t *testing.T) {
 		if code != c.code || !strings.Contains(output, c.want) || (c.want == "" && output != "valid\n") {
 			t.Errorf("%s: exit code %d, output:\n%s", name, code, output)
 		}
-	}
-}
-
-func TestRaftIgnoresTheJournalOfTheUnitOnly(t *testing.T) {
-	cluster := harness.NewCluster(t, 3, "HOLDFAST_CLUSTER_MODE=raft", "HOLDFAST_JOURNAL=interval", "HOLDFAST_DATA_DIR="+t.TempDir())
-	for invocation, want := range map[string]int{"": exitUsage, "0123": exitOK} {
-		vars := append(cluster.Settings(cluster.Nodes[0]), "INVOCATION_ID="+invocation)
-		if code, _, stderr := runCommand(t, []string{"--check-config"}, vars...); code != want {
-			t.Errorf("INVOCATION_ID=%s: exit code %d, %s", invocation, code, stderr)
-		}
-	}
-	_, stdout, _ := runCommand(t, []string{"--check-config"}, "HOLDFAST_JOURNAL=interval", "INVOCATION_ID=0123")
-	if !strings.Contains(stdout, " interval ") {
-		t.Errorf("priority mode lost the journal:\n%s", stdout)
 	}
 }

@@ -72,7 +72,7 @@ func launchProcess(t *testing.T, vars ...string) *testDaemon {
 // launchCommand is like launchProcess for a command that execs holdfastd.
 func launchCommand(t *testing.T, cmd *exec.Cmd, vars ...string) *testDaemon {
 	t.Helper()
-	cmd.Env = daemonEnv(vars...)
+	cmd.Env = append(daemonEnv(harness.StateEnv(t)), vars...)
 	p := harness.Start(t, cmd)
 	return &testDaemon{log: p.Log, process: p}
 }

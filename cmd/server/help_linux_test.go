@@ -31,7 +31,7 @@ func TestHelpExamples(t *testing.T) {
 		cmd.Dir = t.TempDir()
 		cmd.Env = []string{
 			"PATH=" + filepath.Dir(harness.Holdfastd.Path()) + ":" + os.Getenv("PATH"),
-			"HOLDFAST_NATIVE_ADDR=" + host, "HOLDFAST_HTTP_ADDR=" + host, harness.LongFailureTimeout,
+			"HOLDFAST_NATIVE_ADDR=" + host, "HOLDFAST_HTTP_ADDR=" + host, harness.LongFailureTimeout, harness.StateEnv(t),
 		}
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		shell := harness.Start(t, cmd)

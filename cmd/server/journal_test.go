@@ -257,7 +257,7 @@ func TestJournalSurvivesGracefulShutdown(t *testing.T) {
 		granted[kind] = harness.Dial(t, d.nativeAddr, "").MustAcquire(kind, time.Minute)
 		stopped(d)
 	}
-	off := startProcess(t, "HOLDFAST_DATA_DIR="+dir)
+	off := startProcess(t, "HOLDFAST_DATA_DIR="+dir, "HOLDFAST_JOURNAL=off")
 	if !strings.Contains(off.log.Text(), "HOLDFAST_JOURNAL is off: the locks of the previous run are not restored; its journal was renamed to journal.old") {
 		t.Errorf("no warning in the log:\n%s", off.log.Text())
 	}

@@ -20,7 +20,7 @@ func TestTokensRiseAcrossKills(t *testing.T) {
 	t.Parallel()
 	for name, vars := range map[string][]string{
 		"without a data directory": nil,
-		"with a data directory":    {"HOLDFAST_DATA_DIR=" + filepath.Join(t.TempDir(), "data")},
+		"with a data directory":    {"HOLDFAST_DATA_DIR=" + filepath.Join(t.TempDir(), "data"), "HOLDFAST_JOURNAL=off"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var highest uint64

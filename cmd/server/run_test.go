@@ -93,30 +93,6 @@ func TestStartLineNamesDashboard(t *testing.T) {
 	}
 }
 
-func TestWarningWithoutAuth(t *testing.T) {
-	const warning = "NO AUTH: anyone who can reach these ports can take and release every lock"
-	for _, c := range []struct {
-		vars []string
-		want bool
-	}{
-		{nil, false},
-		{[]string{"HOLDFAST_NATIVE_ADDR=0.0.0.0:0"}, true},
-		{[]string{"HOLDFAST_HTTP_ADDR=:0"}, true},
-		{[]string{"HOLDFAST_HTTP_ADDR=:0", "HOLDFAST_AUTH_TOKEN=correct-horse-battery"}, false},
-	} {
-		t.Run(strings.Join(c.vars, " "), func(t *testing.T) {
-			d := startInProcess(t, c.vars...)
-			d.stop()
-			if code := d.waitForExit(t); code != exitOK {
-				t.Errorf("exit code %d", code)
-			}
-			if got := strings.Contains(d.log.Text(), warning); got != c.want {
-				t.Errorf("warned: %v, want %v; log:\n%s", got, c.want, d.log.Text())
-			}
-		})
-	}
-}
-
 func TestAuthOnBothPorts(t *testing.T) {
 	const token = "correct-horse-battery"
 	d := startInProcess(t, "HOLDFAST_AUTH_TOKEN="+token)
@@ -316,7 +292,8 @@ func TestStartFailures(t *testing.T) {
 			"  HOLDFAST_MAX_KEYS: \"0\" is out of range; allowed: 1 to 1000000000\n  HOLDFAST_TLS_CA: stat /none: no such file or directory\n"},
 		"native port": {[]string{"HOLDFAST_NATIVE_ADDR=" + addr}, exitFailed, "HOLDFAST_NATIVE_ADDR: listen tcp " + addr + ": bind: address already in use; stop the process that uses the port"},
 		"HTTP port":   {[]string{"HOLDFAST_HTTP_ADDR=" + addr}, exitFailed, "HOLDFAST_HTTP_ADDR: listen tcp " + addr + ": bind: address already in use; stop the process that uses the port"},
-		"foreign":     {[]string{"HOLDFAST_HTTP_ADDR=192.0.2.1:7621"}, exitFailed, "HOLDFAST_HTTP_ADDR: listen tcp 192.0.2.1:7621: bind: " + syscall.EADDRNOTAVAIL.Error() + "; use an address of this machine"},
+		"anonymous":   {[]string{"HOLDFAST_HTTP_ADDR=:0"}, exitUsage, "HOLDFAST_HTTP_ADDR: :0 is beyond loopback, and authentication is off"},
+		"foreign":     {[]string{"HOLDFAST_HTTP_ADDR=192.0.2.1:7621", "HOLDFAST_ALLOW_ANONYMOUS=true"}, exitFailed, "HOLDFAST_HTTP_ADDR: listen tcp 192.0.2.1:7621: bind: " + syscall.EADDRNOTAVAIL.Error() + "; use an address of this machine"},
 		"damage":      {[]string{"HOLDFAST_DATA_DIR=" + damaged}, exitFailed, "HOLDFAST_DATA_DIR: token mark " + damaged + "/token-mark: is damaged or truncated (8 bytes)"},
 		"in use":      {[]string{"HOLDFAST_DATA_DIR=" + inUse}, exitFailed, "HOLDFAST_DATA_DIR: data directory " + inUse + ": in use by another process, PID "},
 		"no parent":   {[]string{"HOLDFAST_DATA_DIR=" + inUse + "/a/b"}, exitFailed, "HOLDFAST_DATA_DIR: create data directory: mkdir " + inUse + "/a/b: no such file or directory"},
@@ -354,7 +331,7 @@ func TestClockSetBack(t *testing.T) {
 	marks.Close()
 
 	d = startInProcess(t, "HOLDFAST_DATA_DIR="+dir)
-	if got := harness.Dial(t, d.nativeAddr, "").MustAcquire("job", time.Minute); got <= now+hour {
+	if got := harness.Dial(t, d.nativeAddr, "").MustAcquire("next job", time.Minute); got <= now+hour {
 		t.Errorf("token %d is not above the mark %d", got, now+hour)
 	}
 }
@@ -401,13 +378,14 @@ func TestCheckConfig(t *testing.T) {
 	defer os.Remove(file)
 
 	code, stdout, stderr := runCommand(t, []string{"--check-config"}, "HOLDFAST_NODE=n1", "HOLDFAST_MAX_KEYS=5", "HOLDFAST_AUTH_TOKEN_FILE="+file,
-		"HOLDFAST_ALLOWED_HOSTS=a.example, b.example")
+		"HOLDFAST_ALLOWED_HOSTS=a.example, b.example", "STATE_DIRECTORY=testdata")
 	if code != exitOK || stderr != "" {
 		t.Errorf("exit code %d, %q", code, stderr)
 	}
 	testenv.Golden(t, "testdata/check-config-good.txt", stdout)
 
-	code, stdout, stderr = runCommand(t, []string{"--check-config"}, "HOLDFAST_NODE=n1", "HOLDFAST_MAX_KEYS=many", "HOLDFAST_AUTH_TOKEN=secret", "HOLDFAST_MAX_LESE=1m", "HOLDFAST_MAX_LEASE=1s")
+	code, stdout, stderr = runCommand(t, []string{"--check-config"}, "HOLDFAST_NODE=n1", "HOLDFAST_MAX_KEYS=many", "HOLDFAST_AUTH_TOKEN=secret", "HOLDFAST_MAX_LESE=1m", "HOLDFAST_MAX_LEASE=1s",
+		"STATE_DIRECTORY=testdata")
 	if code != exitUsage {
 		t.Errorf("exit code %d", code)
 	}

@@ -5,9 +5,9 @@ package main
 import "syscall"
 
 // A node handles SIGINT even in the background of a subshell, so Ctrl-C reaches all three.
-const systemExamples = `  One node that keeps its locks across a restart, with its dashboard at http://127.0.0.1:7621/:
+const systemExamples = `  One node, with its dashboard at http://127.0.0.1:7621/. It keeps its locks in ~/.local/state/holdfast.
 
-    holdfastd --data-dir holdfast-data --journal always
+    holdfastd
 
   A Raft cluster on this machine, with a dashboard at http://127.0.0.1:7711/. Ctrl-C stops it.
   For three machines with TLS and auth tokens, see docs/running/production.md.

@@ -37,7 +37,11 @@ func CheckDataDir(s *config.Settings, logs *logging.Logger) error {
 		return nil // s.Problems says why
 	}
 	d.host.OpenDataDir = func(path string) (DataDir, uint64, error) {
-		return &readOnlyDataDir{path: path, checkEvents: new(s.NodeConfig()).CheckEvents}, 0, tokenmark.Check(path)
+		dir := &readOnlyDataDir{path: path, checkEvents: new(s.NodeConfig()).CheckEvents}
+		if s.InUserState() {
+			path = firstMissingDir(path)
+		}
+		return dir, 0, tokenmark.Check(path)
 	}
 	defer d.closeAll()
 	cfg, err := d.openDataDir()
@@ -71,10 +75,6 @@ func (d *Daemon) warnAboutSettings(native, http net.Addr) {
 					"event", "hidden", "setting", port.setting, "address", port.addr.String(), "peers_entry", entry)
 			}
 		}
-	}
-	if !d.cfg.AuthEnabled() && d.cfg.TLSClientCa == "" && !(isLoopback(native) && isLoopback(http)) {
-		d.log.Warn("NO AUTH: anyone who can reach these ports can take and release every lock; set HOLDFAST_AUTH_TOKEN or listen on loopback",
-			"event", "auth", "native", native.String(), "http", http.String())
 	}
 	if wanted := int(d.cfg.MaxConnections); d.cfg.ConnectionLimit() < wanted {
 		level := slog.LevelInfo
@@ -121,4 +121,13 @@ func (d *readOnlyDataDir) Close() error {
 		return nil
 	}
 	return d.journal.Close()
+}
+
+// firstMissingDir returns the outermost directory of path that does not exist, or path.
+func firstMissingDir(path string) string {
+	parent := filepath.Dir(path)
+	if exists, err := fileExists(parent); exists || err != nil {
+		return path
+	}
+	return firstMissingDir(parent)
 }

@@ -33,7 +33,7 @@ var adviceByTopic = []struct {
 	{regexp.MustCompile(`^(DEBUG|VERBOSE|LOG (FILE|DIR|PATH))$`),
 		"the log goes to standard error, and HOLDFAST_LOG_LEVEL=debug logs the most"},
 	{regexp.MustCompile(`^((RAFT|JOURNAL) (DIR|PATH)|PATH|STORAGE|PERSIST\w*)$`),
-		"HOLDFAST_DATA_DIR is the data directory; in priority mode, locks are stored there only with HOLDFAST_JOURNAL"},
+		"HOLDFAST_DATA_DIR is the data directory, where the locks are stored"},
 	{regexp.MustCompile(`^MODE$`), "HOLDFAST_CLUSTER_MODE is priority or raft"},
 }
 

@@ -13,6 +13,7 @@ const clusterSecretEnv = "HOLDFAST_CLUSTER_SECRET=correct horse battery"
 // Peer lists for a cluster on three machines, and for one on a single machine.
 const (
 	remotePeersEnv   = "HOLDFAST_PEERS=n1=http://10.0.0.1:7621,n2=http://n2.example:7621,n3=http://[fd00::3]:7621"
+	anonymousEnv     = "HOLDFAST_ALLOW_ANONYMOUS=true"
 	loopbackPeersEnv = "HOLDFAST_PEERS=n1=http://localhost:7621,n2=http://127.0.0.1:7631,n3=http://[::1]:7641"
 )
 
@@ -55,7 +56,7 @@ func TestClusterRelations(t *testing.T) {
 		"loopback, as in the list": {[]string{"HOLDFAST_PEERS=n1=http://localhost:7621,n2=http://b:1", clusterSecretEnv, "HOLDFAST_NODE=n1"}, []string{
 			"HOLDFAST_ADVERTISE_HTTP: http://localhost:7621 is reachable only from this machine: add an address that all clients can reach",
 			"HOLDFAST_ADVERTISE_NATIVE: localhost:7620 is reachable only from this machine: use an address that all clients can reach"}},
-		"any native port": {[]string{remotePeersEnv, clusterSecretEnv, "HOLDFAST_NODE=n1", "HOLDFAST_NATIVE_ADDR=10.0.0.1:0"}, []string{
+		"any native port": {[]string{remotePeersEnv, clusterSecretEnv, "HOLDFAST_NODE=n1", "HOLDFAST_NATIVE_ADDR=10.0.0.1:0", anonymousEnv}, []string{
 			"HOLDFAST_ADVERTISE_NATIVE: is required when HOLDFAST_NATIVE_ADDR (10.0.0.1:0) has port 0 and HOLDFAST_PEERS is set"}},
 		"too many addresses": {[]string{remotePeersEnv, clusterSecretEnv, "HOLDFAST_NODE=n1", "HOLDFAST_ADVERTISE_HTTP=" + strings.Repeat("http://n1:1,", 8) + "http://n1:1"}, []string{
 			"HOLDFAST_ADVERTISE_HTTP: has 9 addresses; a cluster node can advertise at most 8"}},
@@ -83,7 +84,7 @@ func TestAdvertisedInACluster(t *testing.T) {
 		{[]string{remotePeersEnv, "HOLDFAST_NODE=n3", "HOLDFAST_ADVERTISE_HTTP=http://n3:1"}, "[fd00::3]:7620", "[http://n3:1]"},
 		{[]string{remotePeersEnv, "HOLDFAST_NODE=n3", "HOLDFAST_ADVERTISE_NATIVE=n3:1"}, "n3:1", "[http://[fd00::3]:7621]"},
 	} {
-		s := loadEnv(t, append(c.vars, clusterSecretEnv)...)
+		s := loadEnv(t, append(c.vars, clusterSecretEnv, anonymousEnv)...)
 		if len(s.Problems) != 0 || string(s.AdvertiseNative) != c.native || fmt.Sprint(s.AdvertiseHTTP) != c.http {
 			t.Errorf("%q: problems %q, advertised %q and %s; want %q and %s", c.vars, s.Problems, s.AdvertiseNative, s.AdvertiseHTTP, c.native, c.http)
 		}

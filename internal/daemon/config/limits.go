@@ -45,8 +45,11 @@ func (s *Settings) fitLimitsToMemory(memory int64) {
 	}
 	const base, raftLog = 32 << 20, 96 << 20
 	budget := max(memory-base, memory/4)
-	if s.Raft() { // the Raft log and its checkpoints are in memory too
+	switch {
+	case s.Raft(): // the Raft log and its checkpoints are in memory too
 		budget = max(memory-base-raftLog, memory/4) / 2
+	case len(s.Peers) > 1: // a merge needs room for the local table, the peer's, and a copy of what only the peer has
+		budget /= 3
 	}
 	connection := int64(96 << 10)
 	if s.forwards() { // a forwarded request needs a second connection, to the active node

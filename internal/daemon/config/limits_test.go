@@ -31,8 +31,8 @@ func TestDefaultsFitTheMemoryLimit(t *testing.T) {
 		t.Errorf("1 TiB: %d keys, lowered %q", s.MaxKeys, s.Lowered)
 	}
 	testenv.Set(t, "HOLDFAST_HTTP_STANDBY=forward", "HOLDFAST_PEERS=a=http://a:1,b=http://b:1")
-	if s := Load(Sources{Memory: 1 << 30}); s.MaxConnections != 5461 {
-		t.Errorf("1 GiB with forwarding: %d connections", s.MaxConnections)
+	if s := Load(Sources{Memory: 1 << 30}); s.MaxConnections != 5461 || s.MaxKeys/100_000 != 5 {
+		t.Errorf("1 GiB in a priority cluster with forwarding: %d connections, %d keys", s.MaxConnections, s.MaxKeys)
 	}
 	testenv.Set(t, "HOLDFAST_CLUSTER_MODE=raft")
 	if s := Load(Sources{Memory: 1 << 30}); s.MaxKeys/100_000 != 7 {

@@ -15,8 +15,9 @@ type Settings struct {
 	Warnings []string
 	Lowered  []string // NAME=VALUE of each default that was lowered to fit the memory limit
 
-	sources  Sources
-	settings []*setting // in the order of Config's fields
+	sources     Sources
+	inUserState bool       // the data directory is the default one in the user's state directory
+	settings    []*setting // in the order of Config's fields
 }
 
 // Load reads the settings from flags, the environment and the configuration file, in that order of precedence. It reports
@@ -39,7 +40,6 @@ func Load(sources Sources) *Settings {
 		s.checkClientSettings(l)
 	}
 	s.checkOverrides(layers[1], layers[2])
-	s.dropUnitJournal()
 	s.deriveDefaults()
 	s.checkRelations()
 	return s
@@ -83,4 +83,14 @@ func (s *Settings) addProblem(name, format string, args ...any) {
 
 func (s *Settings) addWarning(name, format string, args ...any) {
 	s.Warnings = append(s.Warnings, name+": "+fmt.Sprintf(format, args...))
+}
+
+// refuseAtStart reports a secret that does not protect the node. At a reload that is only a warning,
+// because a refusal would also keep revocations from applying.
+func (s *Settings) refuseAtStart(name, format string, args ...any) {
+	if s.sources.reloading {
+		s.addWarning(name, format, args...)
+		return
+	}
+	s.addProblem(name, format, args...)
 }

@@ -33,10 +33,44 @@ func TestFullAccessTokenIsNotALimitedOne(t *testing.T) {
 }
 
 // The tokens file may be unset, or the client's token may have been revoked.
-func TestClientTokenAsFullAccessTokenWarns(t *testing.T) {
+func TestClientTokenAsFullAccessTokenIsRefused(t *testing.T) {
 	token, _, _ := auth.New("viewer", []string{"read"}, nil)
-	if s := loadEnv(t, "HOLDFAST_AUTH_TOKEN="+token); len(s.Problems) > 0 || !strings.Contains(fmt.Sprint(s.Warnings), "gives full access") {
-		t.Errorf("%q, %q", s.Problems, s.Warnings)
+	s := loadEnv(t, "HOLDFAST_AUTH_TOKEN="+token)
+	if !strings.Contains(fmt.Sprint(s.Problems), "gives full access") {
+		t.Errorf("at a start: %q, %q", s.Problems, s.Warnings)
+	}
+	if s, _ = s.Reload(); len(s.Problems) > 0 || !strings.Contains(fmt.Sprint(s.Warnings), "gives full access") {
+		t.Errorf("at a reload, which may revoke other tokens: %q, %q", s.Problems, s.Warnings)
+	}
+}
+
+func TestListeningBeyondLoopbackNeedsAuthentication(t *testing.T) {
+	ca := certstest.New(t, "ca")
+	serverTLS := tlsEnv(ca.Issue(t, certstest.Valid, "n1"))
+	for _, c := range []struct {
+		vars    []string
+		refused bool
+	}{
+		{nil, true},
+		{[]string{"HOLDFAST_ALLOW_ANONYMOUS=false"}, true},
+		{serverTLS, true},
+		{append(serverTLS, "HOLDFAST_TLS_CLIENT_CA="+ca.File), false},
+		{[]string{anonymousEnv}, false},
+		{[]string{"HOLDFAST_AUTH_TOKEN=correct-horse-battery"}, false},
+		{[]string{"HOLDFAST_TOKENS_FILE=" + writeTempFile(t, "")}, false},
+	} {
+		for _, listener := range []string{"HOLDFAST_NATIVE_ADDR=:7000", "HOLDFAST_HTTP_ADDR=[::]:0", "HOLDFAST_HTTP_ADDR=192.0.2.1:7000"} {
+			got := fmt.Sprint(loadEnv(t, append(c.vars, listener)...).Problems)
+			namesBothWays := strings.Contains(got, "HOLDFAST_AUTH_TOKEN") && strings.Contains(got, "HOLDFAST_ALLOW_ANONYMOUS=true")
+			if (got != "[]") != c.refused || namesBothWays != c.refused {
+				t.Errorf("%s with %q: %s", listener, c.vars, got)
+			}
+		}
+	}
+	for _, addr := range []string{"localhost:7000", "127.0.0.9:7000", "[::1]:7000"} {
+		if got := loadEnv(t, "HOLDFAST_NATIVE_ADDR="+addr).Problems; len(got) > 0 {
+			t.Errorf("%s: %q", addr, got)
+		}
 	}
 }
 
@@ -82,7 +116,8 @@ func TestHintsForTheTokensFileNeverNameTheFullAccessToken(t *testing.T) {
 }
 
 func TestFileOfAnotherKindIsNamed(t *testing.T) {
-	token, entry, _ := auth.New("ci", []string{"lock"}, nil)
+	_, entry, _ := auth.New("ci", []string{"lock"}, nil)
+	token := "3f9c2a7e5b1d48c6a0e4f7b29d8c5a13"
 	pair := certstest.New(t, "ca").Issue(t, certstest.Valid, "n1")
 	files := map[string]string{
 		"a tokens file": writeTempFile(t, entry+"\n"), "a single token or secret": writeTempFile(t, token+"\n"),

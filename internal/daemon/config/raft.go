@@ -5,16 +5,6 @@ import "holdfast/internal/quorum"
 // Raft reports whether the cluster runs in Raft mode.
 func (c *Config) Raft() bool { return c.ClusterMode == "raft" }
 
-// dropUnitJournal unsets the journal that the systemd unit turns on, if the node has a Raft log instead. The default stays
-// in the unit, so that no override of the unit and no older program changes which nodes have a journal.
-func (s *Settings) dropUnitJournal() {
-	st := s.lookup("HOLDFAST_JOURNAL")
-	if s.Raft() && s.sources.Systemd && st.source == sourceEnvironment && st.rawText == "interval" {
-		s.Journal = "off"
-		st.rawText, st.source = "", "default"
-	}
-}
-
 // checkRaft reports missing settings that Raft mode requires, and settings that it would ignore.
 func (s *Settings) checkRaft() {
 	if !s.Raft() {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"net"
 	"os"
 	"regexp"
 	"slices"
@@ -29,16 +30,13 @@ func (s *Settings) checkRelations() {
 	}
 	s.checkSecretsAreNotPaths()
 	s.checkShellSyntax()
-	s.checkVolatileDataDir()
 	s.checkTokens()
+	s.checkAnonymous()
 	if s.AutoReload == "true" && s.TokensFile == "" && s.lookup("HOLDFAST_AUTH_TOKEN").file == "" {
 		s.addWarning("HOLDFAST_AUTO_RELOAD", "has no effect without HOLDFAST_AUTH_TOKEN_FILE or HOLDFAST_TOKENS_FILE")
 	}
 	if s.Valid("HOLDFAST_OWNER_ONLY", "HOLDFAST_TOKENS_FILE") && s.OwnerOnly == "true" && s.TokensFile == "" {
 		s.addProblem("HOLDFAST_OWNER_ONLY", "requires HOLDFAST_TOKENS_FILE, which gives clients their identities")
-	}
-	if !onWindows && s.Valid("HOLDFAST_JOURNAL", "HOLDFAST_DATA_DIR") && s.Journal != "off" && s.DataDir == "" {
-		s.addProblem("HOLDFAST_JOURNAL", "%s requires HOLDFAST_DATA_DIR", string(s.Journal))
 	}
 	s.checkDefaultPort("HOLDFAST_ADVERTISE_NATIVE", string(s.NativeAddr), parse.NativePort)
 	s.checkDefaultPort("HOLDFAST_ADVERTISE_HTTP", string(s.HTTPAddr), parse.HTTPPort)
@@ -49,6 +47,7 @@ func (s *Settings) checkRelations() {
 	if onWindows {
 		s.refuseStorage()
 	} else {
+		s.checkStorage()
 		s.checkRaft()
 	}
 }
@@ -78,7 +77,7 @@ func (s *Settings) checkDefaultPort(name, listen string, defaultPort int) {
 	}
 }
 
-// checkSecretsAreNotPaths warns if NAME has what was meant for NAME_FILE, which makes a secret that
+// checkSecretsAreNotPaths reports if NAME has what was meant for NAME_FILE, which makes a secret that
 // is easy to guess, or if NAME_FILE has what was meant for --config.
 func (s *Settings) checkSecretsAreNotPaths() {
 	for _, st := range s.settings {
@@ -86,7 +85,7 @@ func (s *Settings) checkSecretsAreNotPaths() {
 			continue
 		}
 		if _, err := os.Stat(st.rawText); err == nil {
-			s.addWarning(st.name, "is the path of a file, and that path itself is used as the secret; to read the file, set %s_FILE", st.name)
+			s.refuseAtStart(st.name, "is the path of a file, and that path itself would be the secret; to read the file, set %s_FILE", st.name)
 		}
 		if st.valid && st.file != "" && parse.KindOf([]byte(st.rawText)) == parse.ConfigFile {
 			s.addWarning(st.name, "%s looks like %s, and its whole line is used as the secret", st.file, parse.ConfigFile)
@@ -110,11 +109,32 @@ func (s *Settings) checkTokens() {
 	shared := auth.HashOf([]byte(s.AuthToken))
 	listed := slices.ContainsFunc(tokens, func(t auth.Token) bool { return t.Hash == shared && t.Name != auth.SharedTokenName })
 	if err == nil && auth.LooksGenerated(string(s.AuthToken)) && !listed {
-		s.addWarning("HOLDFAST_AUTH_TOKEN", GeneratedTokenWarning)
+		s.refuseAtStart("HOLDFAST_AUTH_TOKEN", GeneratedTokenWarning)
 	}
 	for _, t := range tokens {
 		for _, warning := range auth.PrefixWarnings(t.Prefixes) {
 			s.addWarning("HOLDFAST_TOKENS_FILE", "token %q: %s", t.Name, warning)
 		}
 	}
+}
+
+// checkAnonymous refuses to let other machines in without authentication, unless the operator has chosen that.
+func (s *Settings) checkAnonymous() {
+	access := []string{"HOLDFAST_AUTH_TOKEN", "HOLDFAST_TOKENS_FILE", "HOLDFAST_TLS_CLIENT_CA", "HOLDFAST_ALLOW_ANONYMOUS"}
+	if !s.Valid(access...) || s.AuthEnabled() || s.TLSClientCa != "" || s.AllowAnonymous == "true" {
+		return
+	}
+	for _, name := range []string{"HOLDFAST_NATIVE_ADDR", "HOLDFAST_HTTP_ADDR"} {
+		if st := s.lookup(name); st.valid && !listensOnLoopback(st.value.String()) {
+			s.addProblem(name, "%s is beyond loopback, and authentication is off: set HOLDFAST_AUTH_TOKEN or HOLDFAST_TOKENS_FILE, "+
+				"or set HOLDFAST_ALLOW_ANONYMOUS=true to let anyone who can connect take and release every lock", st.value.String())
+			return
+		}
+	}
+}
+
+// listensOnLoopback resolves a name as the listener will.
+func listensOnLoopback(addr string) bool {
+	resolved, err := net.ResolveTCPAddr("tcp", addr)
+	return err == nil && resolved.IP.IsLoopback()
 }

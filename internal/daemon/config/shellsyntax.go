@@ -21,6 +21,11 @@ var (
 	sensitiveTextPattern = regexp.MustCompile(`(?s)^\w*(SECRET|TOKEN|TLS_KEY)|@|-----BEGIN `)
 )
 
+const (
+	literalSecretProblem = "the secret would be the literal text of a shell variable or command, which is easy to guess"
+	secretFileAdvice     = "use the secret itself, or name its file in %s_FILE"
+)
+
 // isOnlyExpansion reports whether a secret, or one of two cluster secrets, consists of what a shell would have replaced.
 func isOnlyExpansion(name, value string) bool {
 	parts := []string{value}
@@ -36,8 +41,6 @@ func isOnlyExpansion(name, value string) bool {
 func shellSyntaxWarning(name, value string, secret bool) string {
 	hint := parse.ShellSyntaxHint(value)
 	switch {
-	case secret && isOnlyExpansion(name, value):
-		return "the secret is the literal text of a shell variable or command, which is easy to guess; rotate it"
 	case secret && secretSyntaxPattern.MatchString(value):
 		return "the secret seems to include shell syntax, such as quotes, a comment or a variable, which is used literally; if that is a mistake, rotate it"
 	case secret || hint == "":
@@ -48,14 +51,16 @@ func shellSyntaxWarning(name, value string, secret bool) string {
 	return fmt.Sprintf("%q is used literally: %s", value, hint)
 }
 
-// checkShellSyntax warns about valid values that a shell would have changed. The --config file refuses those itself,
+// checkShellSyntax reports valid values that a shell would have changed. The --config file refuses those itself,
 // unless they are quoted on purpose.
 func (s *Settings) checkShellSyntax() {
 	for _, st := range s.settings {
 		if !st.valid || (!st.isSecret() && strings.HasPrefix(st.source, sourceConfigPrefix)) {
 			continue
 		}
-		if warning := shellSyntaxWarning(st.name, st.rawText, st.isSecret()); warning != "" {
+		if st.isSecret() && isOnlyExpansion(st.name, st.rawText) {
+			s.refuseAtStart(st.name, "%s; "+secretFileAdvice, literalSecretProblem, st.name)
+		} else if warning := shellSyntaxWarning(st.name, st.rawText, st.isSecret()); warning != "" {
 			s.addWarning(st.name, "%s", warning)
 		}
 	}

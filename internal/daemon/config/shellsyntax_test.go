@@ -7,7 +7,7 @@ import (
 )
 
 func TestShellSyntaxInASystemdFile(t *testing.T) {
-	const token, cluster, refused = "HOLDFAST_AUTH_TOKEN=", "HOLDFAST_CLUSTER_SECRET=", "so that the node starts, and then rotate it"
+	const token, cluster, refused = "HOLDFAST_AUTH_TOKEN=", "HOLDFAST_CLUSTER_SECRET=", "easy to guess; use the secret itself"
 	for _, c := range []struct{ content, problem, warning string }{
 		{cluster + "$(cat /etc/private)", refused, ""},
 		{cluster + `"$(cat "/etc/private")"`, refused, ""},
@@ -60,25 +60,13 @@ func TestShellSyntaxInASystemdFile(t *testing.T) {
 	}
 }
 
-// A node whose secret changed could not rejoin its cluster.
-func TestQuotingAdviceKeepsTheSecret(t *testing.T) {
-	const name = "HOLDFAST_CLUSTER_SECRET"
-	edits := map[string]func(string) string{
-		"the whole value in single quotes": func(s string) string { return "'" + s + "'" },
-		"replace the double quotes":        func(s string) string { return "'" + s[1:len(s)-1] + "'" },
-		"directly after the =":             func(s string) string { return "''" + s },
-	}
-	for _, written := range []string{`$(cat /a)`, `"${A}"`, `$(cat "/a")`, `$(cat '/a')`, `"$(cat "/a")"`, `$(tr -d \n </a)`, `"$A" # b`, `$A # b`} {
-		before, _ := ReadSystemdFile(writeTempFile(t, name+"="+written+"\n"))
-		edited := written
-		for advice, edit := range edits {
-			if strings.Contains(fmt.Sprint(before.Problem), advice) {
-				edited = edit(written)
-			}
-		}
-		after, err := ReadSystemdFile(writeTempFile(t, name+"="+edited+"\n"))
-		if before.Problem == nil || err != nil || after.Problem != nil || after.Variables[name] != before.Variables[name] {
-			t.Errorf("%s: %v; then %s: %+v, %v", written, before.Problem, edited, after, err)
+func TestSecretThatOnlyAShellWouldExpandIsRefused(t *testing.T) {
+	for _, vars := range [][]string{
+		{"HOLDFAST_AUTH_TOKEN=${horse_battery}"},
+		{"HOLDFAST_CLUSTER_SECRET_FILE=" + writeTempFile(t, "$(openssl rand horse)\n"), remotePeersEnv, "HOLDFAST_NODE=n1"},
+	} {
+		if got := fmt.Sprint(loadEnv(t, vars...).Problems); !strings.Contains(got, "easy to guess") || strings.Contains(got, "horse") {
+			t.Errorf("%s: %s", vars[0], got)
 		}
 	}
 }
@@ -86,9 +74,7 @@ func TestQuotingAdviceKeepsTheSecret(t *testing.T) {
 func TestShellSyntaxInLoadedSettings(t *testing.T) {
 	inFile := func(content string) string { return "HOLDFAST_CLUSTER_SECRET_FILE=" + writeTempFile(t, content) }
 	for _, c := range []struct{ variable, want string }{
-		{"HOLDFAST_AUTH_TOKEN=${horse_battery}", "easy to guess; rotate it"},
 		{`HOLDFAST_AUTH_TOKEN="correct-horse-battery"`, "seems to include shell syntax"},
-		{inFile("$(openssl rand horse)\n"), "easy to guess; rotate it"},
 		{inFile("'correct-horse-battery'\r\n"), "seems to include shell syntax"},
 		{inFile("-n correct-horse-battery\n"), "seems to include shell syntax"},
 		{inFile(`correct-horse-battery\n`), "seems to include shell syntax"},

@@ -130,7 +130,7 @@ func TestWarnings(t *testing.T) {
 
 func TestPeerDefaultsFollowTheNode(t *testing.T) {
 	vars := []string{"HOLDFAST_NODE=a", "HOLDFAST_PEERS=a=a:8000,b=b", clusterSecretEnv}
-	if got := loadEnv(t, append(vars, "HOLDFAST_HTTP_ADDR=:8000")...).Problems; len(got) != 1 || !strings.Contains(got[0], `"b=b" needs a port`) {
+	if got := loadEnv(t, append(vars, "HOLDFAST_HTTP_ADDR=127.0.0.1:8000")...).Problems; len(got) != 1 || !strings.Contains(got[0], `"b=b" needs a port`) {
 		t.Errorf("on another port: %q", got)
 	}
 	s := loadEnv(t, append(vars, tlsEnv(certstest.New(t, "ca").Issue(t, certstest.Valid, "a"))...)...)
@@ -159,7 +159,6 @@ func TestEmptyFileWarns(t *testing.T) {
 
 func TestClientSettings(t *testing.T) {
 	for _, c := range []struct{ setting, inFile, inEnvironment string }{
-		{"HOLDFAST_TLS=true", "serves plaintext", "serves plaintext"},
 		{"HOLDFAST_TLS=false", "only clients read it", ""},
 		{"HOLDFAST_ADDRS=n1,n2", "HOLDFAST_PEERS", ""},
 		{"HOLDFAST_HTTP_ADDRS=:7621", "HOLDFAST_HTTP_ADDR", ""},
@@ -177,18 +176,27 @@ func TestClientSettings(t *testing.T) {
 		check(loadArgs(t, []string{"--config", writeTempFile(t, c.setting)}), c.inFile)
 		check(loadEnv(t, c.setting), c.inEnvironment)
 	}
-	if s := loadEnv(t, "HOLDFAST_TLS=true", "HOLDFAST_TLS_CERT=cert.pem"); len(s.Warnings) > 0 {
-		t.Errorf("with a certificate: %q", s.Warnings)
+}
+
+func TestRequestForTLSWithoutACertificateIsRefused(t *testing.T) {
+	const request = "HOLDFAST_TLS=true"
+	for _, s := range []*Settings{loadEnv(t, request), loadArgs(t, []string{"--config", writeTempFile(t, request)})} {
+		if len(s.Problems) != 1 || !strings.Contains(s.Problems[0], "would serve plaintext") {
+			t.Errorf("problems %q", s.Problems)
+		}
+	}
+	if s := loadEnv(t, append(tlsEnv(certstest.New(t, "ca").Issue(t, certstest.Valid, "n1")), request)...); len(s.Problems)+len(s.Warnings) > 0 {
+		t.Errorf("with a certificate: %q, %q", s.Problems, s.Warnings)
 	}
 }
 
-func TestPathAsASecretWarns(t *testing.T) {
+func TestPathAsASecretIsRefused(t *testing.T) {
 	file := writeTempFile(t, "only-for-this-test")
 	for _, name := range []string{"HOLDFAST_AUTH_TOKEN", "HOLDFAST_CLUSTER_SECRET"} {
-		if got := loadEnv(t, name+"="+file).Warnings; len(got) != 1 || !strings.Contains(got[0], name+"_FILE") || strings.Contains(got[0], file) {
+		if got := loadEnv(t, name+"="+file).Problems; len(got) == 0 || !strings.Contains(got[0], name+"_FILE") || strings.Contains(got[0], file) {
 			t.Errorf("%s: %q", name, got)
 		}
-		if got := loadEnv(t, name+"=/only+for/this+test").Warnings; len(got) > 0 {
+		if got := fmt.Sprint(loadEnv(t, name+"=/only+for/this+test").Problems); strings.Contains(got, "path") {
 			t.Errorf("%s in base64: %q", name, got)
 		}
 	}

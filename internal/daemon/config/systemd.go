@@ -83,27 +83,11 @@ func (f *SystemdFile) checkShellSyntax(file string, a assignment, secret bool) {
 	if inlineCommentPattern.MatchString(a.value) { // after a closing quote, the value does not show it
 		value, meant = parse.Trim(a.value), unquoteSystemd(inlineCommentPattern.ReplaceAllString(a.value, ""))
 	}
-	if secret && !strings.HasPrefix(a.value, "'") && isOnlyExpansion(a.name, meant) {
-		f.Problem = cmp.Or(f.Problem, fmt.Errorf("%s: systemd expands no variable or command, so this text itself would be the secret; "+
-			"if the node has run with it, %s so that the node starts, and then rotate it; "+
-			"to read a secret from a file, set %s_FILE", where, quotingAdvice(a.value), a.name))
+	if secret && isOnlyExpansion(a.name, meant) {
+		f.Problem = cmp.Or(f.Problem, fmt.Errorf("%s: systemd expands nothing, so %s; "+secretFileAdvice, where, literalSecretProblem, a.name))
 	} else if warning := shellSyntaxWarning(a.name, value, secret); warning != "" {
 		f.Warnings = append(f.Warnings, where+": "+warning)
 	}
-}
-
-// quotingAdvice says how to mark a value as literal without changing it, which would cut the node off from its peers.
-func quotingAdvice(written string) string {
-	value := unquoteSystemd(written)
-	written = strings.TrimSpace(written)
-	switch {
-	case strings.Contains(value, "'"):
-	case written == value:
-		return "put the whole value in single quotes"
-	case written == `"`+value+`"`:
-		return "replace the double quotes with single quotes"
-	}
-	return "put two single quotes ('') directly after the =, which keeps the value as it is,"
 }
 
 // unquoteSystemd returns the value of an assignment. Quotes count only before the first unquoted character.

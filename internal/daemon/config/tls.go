@@ -53,9 +53,8 @@ func (s *Settings) checkTLS() {
 	}
 	if _, err := certs.Open(s.CertificateFiles(), slog.New(slog.DiscardHandler)); err != nil {
 		s.addProblem(TLSSetting(err), "%w", err)
-	}
-	if s.TLSCa != "" && s.TLSCert == "" && !strings.Contains(s.lookup("HOLDFAST_PEERS").displayValue(), "https://") {
-		s.addWarning("HOLDFAST_TLS_CA", "only verifies peers, and this node serves plaintext; HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY turn TLS on")
+	} else if s.TLSCa != "" && s.TLSCert == "" && !strings.Contains(s.lookup("HOLDFAST_PEERS").displayValue(), "https://") {
+		s.addProblem("HOLDFAST_TLS_CA", "only verifies peers, and this node would serve plaintext; unset it, or turn TLS on with HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY")
 	}
 	s.checkSchemes()
 }

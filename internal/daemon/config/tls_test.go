@@ -65,9 +65,9 @@ func TestPEMInsteadOfAPathIsNotPrinted(t *testing.T) {
 	}
 }
 
-func TestCAAloneWarnsOfPlaintext(t *testing.T) {
+func TestCAAloneIsRefused(t *testing.T) {
 	s := loadEnv(t, "HOLDFAST_TLS_CA="+certstest.New(t, "ca").File)
-	if len(s.Problems) > 0 || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "serves plaintext") {
+	if len(s.Problems) != 1 || !strings.Contains(s.Problems[0], "would serve plaintext") {
 		t.Errorf("problems %q, warnings %q", s.Problems, s.Warnings)
 	}
 }

@@ -45,15 +45,15 @@ func (s *Settings) checkUnknownNames(l sourceLayer) {
 	}
 }
 
-// checkClientSettings warns about the clients' variables in the configuration file, which no client
-// reads. In the environment they may be meant for the CLI, so only a request for TLS is reported
+// checkClientSettings reports the clients' variables in the configuration file, which no client
+// reads. In the environment they may be meant for the CLI, so only a request for TLS is refused
 // there: systemd and Docker pass their env files that way, and plaintext would go unnoticed.
 func (s *Settings) checkClientSettings(l sourceLayer) {
 	for _, name := range slices.Sorted(maps.Keys(l.values)) {
 		value := l.values[name]
 		switch on, _ := parse.Bool(value); {
 		case name == "HOLDFAST_TLS" && on && !s.IsSet("HOLDFAST_TLS_CERT"):
-			s.addWarning(name, "only clients read it, and this node serves plaintext; %s", adviceFor(name))
+			s.addProblem(name, "only clients read it, and this node would serve plaintext; unset it for the node, or turn TLS on with HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY")
 		case value != "" && l.source != sourceEnvironment && clientVarPattern.MatchString(name):
 			s.addWarning(name, "ignored; only clients read it, and not from this file; %s", cmp.Or(adviceFor(name), "set it in their environment"))
 		}

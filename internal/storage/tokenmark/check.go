@@ -33,6 +33,9 @@ func Check(path string) error {
 	return err
 }
 
+// IsWritableDir reports whether path exists, and this process may create files in it.
+func IsWritableDir(path string) bool { return unix.Access(path, unix.W_OK|unix.X_OK) == nil }
+
 func checkWritable(path string, wantDir bool) error {
 	info, err := os.Stat(path)
 	switch {

@@ -40,12 +40,8 @@ type Dir struct {
 // directory if it is missing, but not its parents. The error wraps ErrInUse if another process
 // holds the lock.
 func Open(path string) (*Dir, uint64, error) {
-	err := os.Mkdir(path, 0o700)
-	if err == nil {
-		err = syncDir(filepath.Dir(filepath.Clean(path))) // otherwise a power failure could lose the new directory
-	}
-	if err != nil && !errors.Is(err, os.ErrExist) {
-		return nil, 0, fmt.Errorf("create data directory: %w", err)
+	if err := create(path); err != nil {
+		return nil, 0, err
 	}
 	lock, err := lockDir(path)
 	if err != nil {
@@ -56,6 +52,29 @@ func Open(path string) (*Dir, uint64, error) {
 		return nil, 0, errors.Join(err, lock.Close())
 	}
 	return d, d.storedMark, nil
+}
+
+// CreateAll creates a directory and its missing parents, durably.
+func CreateAll(path string) error {
+	parent := filepath.Dir(path)
+	if _, err := os.Stat(parent); errors.Is(err, os.ErrNotExist) && parent != path {
+		if err := CreateAll(parent); err != nil {
+			return err
+		}
+	}
+	return create(path)
+}
+
+// create creates a directory unless it exists.
+func create(path string) error {
+	err := os.Mkdir(path, 0o700)
+	if err == nil {
+		err = syncDir(filepath.Dir(filepath.Clean(path))) // otherwise a power failure could lose the new directory
+	}
+	if err != nil && !errors.Is(err, os.ErrExist) {
+		return fmt.Errorf("create data directory: %w", err)
+	}
+	return nil
 }
 
 // Store makes mark durable. It does nothing unless mark is above the stored one, so the mark never

@@ -18,11 +18,15 @@ func ServerEnv(env ...string) []string {
 	return append([]string{"HOLDFAST_NATIVE_ADDR=127.0.0.1:0", "HOLDFAST_HTTP_ADDR=127.0.0.1:0"}, env...)
 }
 
-// StartServer starts p, a build of holdfastd, with ServerEnv(env...), and waits until it listens.
+// StateEnv returns the variable that puts default data directories in a new temporary directory.
+func StateEnv(t testing.TB) string { return "XDG_STATE_HOME=" + t.TempDir() }
+
+// StartServer starts p, a build of holdfastd, with ServerEnv(env...), and waits until it listens. Its
+// default data directory is new.
 func StartServer(t testing.TB, p Program, env ...string) *Server {
 	t.Helper()
 	cmd := exec.Command(p.Path())
-	cmd.Env = ServerEnv(env...)
+	cmd.Env = append(ServerEnv(StateEnv(t)), env...)
 	s := &Server{Process: Start(t, cmd)}
 	s.NativeAddr, s.HTTPAddr = AwaitListening(t, s.Log)
 	return s

@@ -8,8 +8,11 @@ import (
 	"testing"
 )
 
-// Set replaces all HOLDFAST_ variables with vars, each NAME=VALUE, until the test ends.
+// Set replaces all HOLDFAST_ variables with vars, each NAME=VALUE, until the test ends. Default data
+// directories go into a temporary directory.
 func Set(t *testing.T, vars ...string) {
+	t.Setenv("STATE_DIRECTORY", "")
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
 	for _, v := range os.Environ() {
 		if name, _, _ := strings.Cut(v, "="); strings.Contains(strings.ToUpper(name), "HOLDFAST_") {
 			t.Setenv(name, "") // makes the test restore the variable when it ends

@@ -83,7 +83,7 @@ func newClusterAt(t *testing.T, hosts []string, env ...string) *testCluster {
 	for _, n := range s.nodes {
 		n.env = append([]string{
 			"HOLDFAST_NODE=" + n.name, "HOLDFAST_PEERS=" + s.peerList(), "HOLDFAST_CLUSTER_SECRET=" + clusterSecret,
-			"HOLDFAST_NATIVE_ADDR=" + n.nativeAddr(), "HOLDFAST_HTTP_ADDR=" + n.host + ":" + httpPort,
+			"HOLDFAST_NATIVE_ADDR=" + n.nativeAddr(), "HOLDFAST_HTTP_ADDR=" + n.host + ":" + httpPort, harness.StateEnv(t),
 		}, env...)
 	}
 	return s
