@@ -39,8 +39,8 @@ COPY --from=build /out/licenses/ /licenses/
 # A volume mounted here belongs to the user below.
 COPY --from=build --chown=65532:65532 /out/data /data
 VOLUME /data
-# Inside a container loopback would reach nobody: -p decides who does. STATE_DIRECTORY is the default data directory.
-ENV HOLDFAST_NATIVE_ADDR=:7620 HOLDFAST_HTTP_ADDR=:7621 STATE_DIRECTORY=/data
+# These change only defaults, so a --config file still applies: listen on every interface, and keep the locks in /data.
+ENV _HOLDFAST_IMAGE=1 STATE_DIRECTORY=/data
 EXPOSE 7620 7621
 USER 65532:65532
 # The first node of a restarted cluster waits up to 60 s for its peers.

@@ -25,7 +25,7 @@ type Settings struct {
 func Load(sources Sources) *Settings {
 	s := &Settings{sources: sources}
 	s.settings = settingsOf(&s.Config)
-	layers := []sourceLayer{{"flag", sources.flags}, s.readEnvironment(), s.readConfigFile(sources.configFile)}
+	layers := []sourceLayer{{"flag", sources.flags}, s.readEnvironment(), s.readConfigFile(sources.configFile), imageDefaults()}
 	for _, l := range layers {
 		s.checkUnknownNames(l)
 	}

@@ -33,6 +33,15 @@ type sourceLayer struct {
 	values map[string]string
 }
 
+// imageDefaults returns the listen addresses of the container image, where loopback would reach no
+// client. The image does not set them in its environment, which would override a configuration file.
+func imageDefaults() sourceLayer {
+	if os.Getenv("_HOLDFAST_IMAGE") == "" {
+		return sourceLayer{}
+	}
+	return sourceLayer{"image", map[string]string{"HOLDFAST_NATIVE_ADDR": ":7620", "HOLDFAST_HTTP_ADDR": ":7621"}}
+}
+
 const (
 	sourceEnvironment  = "environment"
 	sourceConfigPrefix = "config "

@@ -201,3 +201,11 @@ func TestPathAsASecretIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestConfigFileOverridesTheImagesAddresses(t *testing.T) {
+	file := writeTempFile(t, "HOLDFAST_NATIVE_ADDR=127.0.0.1:7000")
+	s := loadArgs(t, []string{"--config", file}, "_HOLDFAST_IMAGE=1", anonymousEnv)
+	if s.NativeAddr != "127.0.0.1:7000" || s.HTTPAddr != ":7621" || len(s.Problems) > 0 {
+		t.Errorf("addresses %s and %s, problems %q", s.NativeAddr, s.HTTPAddr, s.Problems)
+	}
+}
