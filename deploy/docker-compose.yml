@@ -16,6 +16,7 @@ x-container: &container
 
 x-node: &node
   <<: *container
+  extends: {file: compose-modes.yml, service: "${HOLDFAST_CLUSTER_MODE:-priority}"} # or raft
   command: [--config, /config/env]
   depends_on:
     init: {condition: service_completed_successfully}
@@ -29,12 +30,11 @@ x-settings: &settings
   # The host cannot reach the names that redirects lead to, so standbys pass everything on: any one port is enough.
   HOLDFAST_NATIVE_STANDBY: ${HOLDFAST_NATIVE_STANDBY:-forward} # redirect fails over faster if clients list all nodes
   HOLDFAST_HTTP_STANDBY: forward
-  HOLDFAST_DATA_DIR: /data # keeps fencing tokens rising across restarts
-  HOLDFAST_JOURNAL: ${HOLDFAST_JOURNAL:-}
+  HOLDFAST_DATA_DIR: /data # the default, but not that of 0.2.6 after a rollback
   # Without a token, anyone who can connect can take and release locks. The ports below are published on loopback only.
+  HOLDFAST_ALLOW_ANONYMOUS: "true"
   HOLDFAST_AUTH_TOKEN: ${HOLDFAST_AUTH_TOKEN:-}
   HOLDFAST_REPLICATION: ${HOLDFAST_REPLICATION:-}
-  HOLDFAST_CLUSTER_MODE: ${HOLDFAST_CLUSTER_MODE:-} # priority or raft
 
 services:
   # Generates the cluster secret on the first start. Mounted at /data, the new volume belongs to the image's user.

@@ -9,13 +9,13 @@ import (
 	"testing"
 
 	"github.com/compose-spec/compose-go/v2/cli"
+	"github.com/compose-spec/compose-go/v2/types"
 )
 
-// The demo uses whichever Compose is installed. This test parses the compose file with the library
-// of Compose v2, which is stricter.
-func TestComposeFile(t *testing.T) {
-	options, err := cli.NewProjectOptions([]string{repoRoot + "/deploy/docker-compose.yml"},
-		cli.WithName("holdfast"))
+// loadCompose parses the compose file with the library of Compose v2, and the given variables.
+func loadCompose(t *testing.T, env ...string) *types.Project {
+	t.Helper()
+	options, err := cli.NewProjectOptions([]string{repoRoot + "/deploy/docker-compose.yml"}, cli.WithName("holdfast"), cli.WithEnv(env))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,6 +23,37 @@ func TestComposeFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return project
+}
+
+// 0.2.6 sets a journal aside unless it is told to use one, and Raft mode refuses that setting.
+func TestComposeNamesTheJournalInPriorityMode(t *testing.T) {
+	for variable, want := range map[string]string{
+		"HOLDFAST_CLUSTER_MODE=":         "always",
+		"HOLDFAST_CLUSTER_MODE=priority": "always",
+		"HOLDFAST_CLUSTER_MODE=raft":     "",
+		"HOLDFAST_JOURNAL=interval":      "interval",
+	} {
+		for i, env := range composeNodes(t, variable) {
+			if got := env["HOLDFAST_JOURNAL"]; got != want {
+				t.Errorf("%s: node %d has the journal %q, want %q", variable, i+1, got, want)
+			}
+		}
+	}
+}
+
+// composeNodes returns the variables that the compose file gives to each node.
+func composeNodes(t *testing.T, env ...string) (nodes []map[string]string) {
+	project := loadCompose(t, env...)
+	for _, name := range []string{"n1", "n2", "n3"} {
+		nodes = append(nodes, project.Services[name].Environment.ToMapping())
+	}
+	return nodes
+}
+
+// The demo uses whichever Compose is installed. This test uses the parser of Compose v2, which is stricter.
+func TestComposeFile(t *testing.T) {
+	project := loadCompose(t)
 	for name, service := range project.Services {
 		if service.Image != imageName || service.PullPolicy != "never" {
 			t.Errorf("%s: image %q, pull_policy %q; want %q, never pulled", name, service.Image, service.PullPolicy, imageName)
@@ -64,13 +95,15 @@ func copyComposeFile(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := t.TempDir() + "/docker-compose.yml"
+	dir := t.TempDir()
+	writeFile(t, dir+"/compose-modes.yml", string(readFile(t, repoRoot+"/deploy/compose-modes.yml")))
+	path := dir + "/docker-compose.yml"
 	writeFile(t, path, regexp.MustCompile(`"127\.0\.0\.1:\d+:`).ReplaceAllString(string(text), `"127.0.0.1::`))
 	return path
 }
 
 // Without any environment variable, the cluster starts and serves, and its generated secret
-// survives "down" and "up".
+// and its locks survive "down" and "up".
 func TestComposeNeedsNoEnvironment(t *testing.T) {
 	t.Parallel()
 	requireImage(t)
@@ -84,6 +117,7 @@ func TestComposeNeedsNoEnvironment(t *testing.T) {
 		return docker(t, "ps", "-q", "-f", "label=com.docker.compose.project="+project, "-f", "label=com.docker.compose.service="+node)
 	}
 	t.Cleanup(func() { compose("down -v") })
+	var token string
 	for _, want := range []string{"created", "keeping"} {
 		compose("up -d")
 		docker(t, "exec", container("n3"), "/bin/holdfast", "run", "--addr", "n1,n2,n3", "job", "--", "/bin/holdfast", "version")
@@ -96,6 +130,10 @@ func TestComposeNeedsNoEnvironment(t *testing.T) {
 				docker(t, "run", "--rm", "--network=host", "--entrypoint=/bin/holdfast", "holdfast", "--addr", addr, "run", "job", "--wait", "10s", "--", "/bin/holdfast", "version")
 			}
 		}
+		if token != "" {
+			docker(t, "exec", container("n3"), "/bin/holdfast", "release", "kept", token)
+		}
+		token = docker(t, "exec", container("n3"), "/bin/holdfast", "acquire", "kept", "--lease", "1h")
 		log := compose("logs")
 		if !strings.Contains(log, want) || strings.Count(log, "data_dir=/data") < 3 {
 			t.Errorf("want %q and three data directories in:\n%s", want, log)
