@@ -1,6 +1,7 @@
 package check
 
 import (
+	"fmt"
 	"os/exec"
 	"strings"
 	"testing"
@@ -57,7 +58,12 @@ func containerPort(c corev1.Container, name string) int32 {
 // podEnv returns the environment of the first pod's container in the namespace "locks".
 func podEnv(t *testing.T, m manifests) map[string]string {
 	t.Helper()
-	fields := map[string]string{"metadata.name": m.statefulSet.Name + "-0", "metadata.namespace": "locks"}
+	return nthPodEnv(t, m, 0)
+}
+
+func nthPodEnv(t *testing.T, m manifests, ordinal int) map[string]string {
+	t.Helper()
+	fields := map[string]string{"metadata.name": fmt.Sprint(m.statefulSet.Name, "-", ordinal), "metadata.namespace": "locks"}
 	env := map[string]string{}
 	for _, v := range m.statefulSet.Spec.Template.Spec.Containers[0].Env {
 		if _, repeated := env[v.Name]; repeated {

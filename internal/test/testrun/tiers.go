@@ -75,7 +75,7 @@ func gate(ordinary []string) []phase {
 				drivers,
 			},
 			{java, {name: "cluster", flags: "-parallel 4", packages: cluster}}, // This lane and the next mostly wait.
-			{scripts},
+			{scripts, {name: "shipped", module: "deploy/check", packages: ".", tests: []string{"TestShippedSettingsKeepLocks"}}},
 		},
 	}
 	for _, l := range slices.Concat(phases...) {
