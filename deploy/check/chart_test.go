@@ -81,7 +81,9 @@ func TestChartSettings(t *testing.T) {
 		{"env.HOLDFAST_ADVERTISE_HTTP=mine", "ADVERTISE_HTTP", "mine"},
 		{"", "AUTO_RELOAD", "true"},
 		{"env.HOLDFAST_AUTO_RELOAD=", "AUTO_RELOAD", ""},
-		{"mode=priority,env.HOLDFAST_JOURNAL=always", "JOURNAL", "always"},
+		{"mode=priority", "JOURNAL", "always"}, // 0.2.6 would set the journal aside after a rollback
+		{"mode=priority,env.HOLDFAST_JOURNAL=interval", "JOURNAL", "interval"},
+		{"mode=raft", "JOURNAL", ""},
 		// Another value would discard the stored cluster ID.
 		{"mode=priority,peers=2,replicas=2", "PEERS", "holdfast-0=http://holdfast-0.holdfast-nodes:7621,holdfast-1=http://holdfast-1.holdfast-nodes:7621"},
 	} {

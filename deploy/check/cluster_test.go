@@ -29,6 +29,6 @@ func TestLocalCluster(t *testing.T) {
 func copyBinaries(t *testing.T, dir string) {
 	requireImage(t)
 	id := docker(t, "create", imageName)
-	defer docker(t, "rm", id)
+	defer docker(t, "rm", "-v", id)
 	docker(t, "cp", id+":/bin", dir)
 }

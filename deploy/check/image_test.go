@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -16,6 +18,8 @@ import (
 const (
 	repoRoot  = "../.."
 	imageName = "holdfast"
+
+	allowAnonymous = "--allow-anonymous"
 
 	// testTimeout is long, because a virtual machine with a busy disk starts containers slowly.
 	testTimeout = time.Minute
@@ -112,7 +116,10 @@ func TestImage(t *testing.T) {
 			User        string
 			Entrypoint  []string
 			Labels      map[string]string
-			Healthcheck struct{ Test []string }
+			Healthcheck struct {
+				Test        []string
+				StartPeriod time.Duration
+			}
 		}
 	}
 	if err := json.Unmarshal([]byte(docker(t, "image", "inspect", imageName)), &found); err != nil {
@@ -124,6 +131,9 @@ func TestImage(t *testing.T) {
 	}
 	if test := strings.Join(got.Config.Healthcheck.Test, " "); test != "CMD /bin/holdfastd healthcheck" {
 		t.Errorf("health check: %q", test)
+	}
+	if period := got.Config.Healthcheck.StartPeriod; period <= time.Minute {
+		t.Errorf("the health check allows %v for a start, but a restarted node may wait a minute for its peers", period)
 	}
 	if got.Config.Labels["org.opencontainers.image.version"] == "" {
 		t.Errorf("labels: %v", got.Config.Labels)
@@ -146,17 +156,43 @@ func TestImage(t *testing.T) {
 	}
 }
 
-// Without any configuration, the image starts, becomes healthy, serves and shuts down cleanly.
+// Without any configuration, the image refuses to start. Once anonymous clients are allowed, it
+// becomes healthy and shuts down cleanly, and the next container on its volume has its locks.
 func TestImageWithoutConfiguration(t *testing.T) {
 	t.Parallel()
 	requireImage(t)
-	id := docker(t, "run", "-d", "--read-only", "--cap-drop", "ALL", "-p", "127.0.0.1::7621", imageName)
-	t.Cleanup(func() { docker(t, "rm", "-f", "-v", id) })
-	awaitHealthy(t, id)
-	token := docker(t, "exec", id, "/bin/holdfast", "acquire", "job")
-	docker(t, "exec", id, "/bin/holdfast", "release", "job", token)
+	out, err := outputWithin(testTimeout, exec.Command("docker", "run", "--rm", "--network=none", imageName))
+	if err == nil || !strings.Contains(out, "HOLDFAST_ALLOW_ANONYMOUS") || !strings.Contains(out, "HOLDFAST_AUTH_TOKEN") {
+		t.Errorf("want a refusal that names both ways out, got %v:\n%s", err, out)
+	}
+	start := func(options ...string) string {
+		id := docker(t, slices.Concat([]string{"run", "-d", "--read-only", "--cap-drop", "ALL", "-p", "127.0.0.1::7621"}, options, []string{imageName, allowAnonymous})...)
+		t.Cleanup(func() { docker(t, "rm", "-f", "-v", id) })
+		awaitHealthy(t, id)
+		return id
+	}
+	id := start()
+	if getBody(docker(t, "port", id, "7621"), "/readyz") == "" {
+		t.Error("the published port does not reach the node")
+	}
+	token := docker(t, "exec", id, "/bin/holdfast", "acquire", "job", "--lease", "1h")
 	docker(t, "stop", "-t", "20", id)
 	if code := docker(t, "inspect", "-f", "{{.State.ExitCode}}", id); code != "0" {
 		t.Errorf("exit code %s after docker stop:\n%s", code, docker(t, "logs", id))
+	}
+	docker(t, "exec", start("--volumes-from", id), "/bin/holdfast", "release", "job", token)
+}
+
+func TestImageDoesNotOverrideAConfigFile(t *testing.T) {
+	t.Parallel()
+	requireImage(t)
+	dir := t.TempDir()
+	settings := []string{"HOLDFAST_NATIVE_ADDR=127.0.0.1:7000", "HOLDFAST_HTTP_ADDR=127.0.0.1:7001", "HOLDFAST_DATA_DIR=/data/mine", "HOLDFAST_JOURNAL=interval"}
+	writeFile(t, dir+"/env", strings.Join(settings, "\n"))
+	out := docker(t, "run", "--rm", "--network=none", "-v", dir+"/env:/env:ro", imageName, "--config", "/env", "--check-config")
+	for _, setting := range settings {
+		if !regexp.MustCompile(strings.Replace(setting, "=", " +", 1) + " +config /env").MatchString(out) {
+			t.Errorf("%s does not apply:\n%s", setting, out)
+		}
 	}
 }

@@ -102,11 +102,11 @@ func testResize(ns *namespace, mode string) {
 
 // The manual's switch from priority mode to Raft mode keeps the locks whose leases outlast it.
 func testModeSwitch(ns *namespace) {
-	ns.install("mode=priority,env.HOLDFAST_JOURNAL=always")
+	ns.install("mode=priority")
 	ns.startClient(clientOptions{})
 	ns.await(`kubectl exec client -- holdfast member list | grep -E '^holdfast-0 +active'`)
 	finish := ns.observe("mode switch")
-	const toRaft = "mode=raft,replicas=3,env.HOLDFAST_JOURNAL="
+	const toRaft = "mode=raft,replicas=3"
 	ns.wantRefusal(helmUpgrade+toRaft, "set replicas to 0 first")
 	ns.upgrade("replicas=1")
 	ns.upgrade("replicas=0")

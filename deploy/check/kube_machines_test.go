@@ -64,11 +64,7 @@ func checkDeadMachine(ns *namespace, mode string) {
 	ns.deletePods(pod)
 	ns.cluster.powerOn(n)
 	ns.await("kubectl wait --for condition=Ready pod/" + pod)
-	if mode == "raft" {
-		finish(httpFailed)
-	} else {
-		finish(httpFailed, nativeFailed) // with async replication, a crash can lose the contended key's last grant
-	}
+	finish(httpFailed)
 }
 
 // A released manifest on two machines, beside a tainted one such as a control plane, takes the new manifest.

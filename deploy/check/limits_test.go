@@ -36,7 +36,7 @@ func TestLimitsFitTheMemoryCap(t *testing.T) {
 // accepted, and its peak resident memory in bytes.
 func fillNode(t *testing.T, capMiB, budgetMiB int) (holders, peak int) {
 	limit := fmt.Sprint(capMiB, "m")
-	id := docker(t, "run", "-d", "--memory="+limit, "--memory-swap="+limit, "-p", "127.0.0.1::7620", "-p", "127.0.0.1::7621", imageName)
+	id := docker(t, "run", "-d", "--memory="+limit, "--memory-swap="+limit, "-p", "127.0.0.1::7620", "-p", "127.0.0.1::7621", imageName, allowAnonymous)
 	defer docker(t, "rm", "-f", "-v", id)
 	defer func() {
 		if t.Failed() {

@@ -14,7 +14,7 @@ import (
 func TestMemoryCap(t *testing.T) {
 	t.Parallel()
 	requireImage(t)
-	id := docker(t, "run", "-d", "--memory=96m", "--memory-swap=96m", "-p", "127.0.0.1::7621", imageName, "--data-dir=/data", "--journal=interval")
+	id := docker(t, "run", "-d", "--memory=96m", "--memory-swap=96m", "-p", "127.0.0.1::7621", imageName, allowAnonymous)
 	t.Cleanup(func() { docker(t, "rm", "-f", "-v", id) })
 	var base string
 	awaitReady := func() {
@@ -39,7 +39,7 @@ func TestMemoryCap(t *testing.T) {
 		t.Fatalf("status %d after %d keys", status, held)
 	}
 
-	docker(t, "stop", "-t", fmt.Sprint(testTimeout.Seconds()), id) // a kill would lose the end of the journal
+	docker(t, "stop", "-t", "0", id) // a kill
 	docker(t, "update", "--memory=56m", "--memory-swap=56m", id)
 	docker(t, "start", id)
 	awaitReady()

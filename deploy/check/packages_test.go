@@ -76,7 +76,7 @@ func testPackages(t *testing.T, exports string) {
 		image := "holdfast:" + version
 		runShell(t, repoRoot, exports+`docker load -i "$REPO"/bin/release/holdfast-image_*_`+runtime.GOARCH+`.tar.gz`)
 		t.Cleanup(func() { docker(t, "rmi", image) })
-		id := docker(t, "run", "-d", "--pull=never", "--network=none", "--read-only", "-v", "/data", "-e", "HOLDFAST_DATA_DIR=/data", image)
+		id := docker(t, "run", "-d", "--pull=never", "--network=none", "--read-only", image, allowAnonymous)
 		t.Cleanup(func() { docker(t, "rm", "-f", "-v", id) })
 		awaitHealthy(t, id)
 		if got := docker(t, "exec", id, "holdfast", "run", "job", "--", "holdfast", "version"); !strings.Contains(got, version) {

@@ -21,7 +21,7 @@ has_notices() { grep -r --include=THIRD-PARTY-NOTICES github.com/go-chi/chi "$1"
 first_lock() {
     block "$1" 'Start a server' >server.sh
     block "$1" 'Take a lock' >"$2"
-    unshare --net --pid --fork --kill-child sh -ec '
+    XDG_STATE_HOME=$PWD/state unshare --net --pid --fork --kill-child sh -ec '
         ip link set lo up
         sh server.sh &
         curl -fso /dev/null --noproxy "*" --retry 60 --retry-delay 1 --retry-all-errors 127.0.0.1:7621/readyz

@@ -104,7 +104,7 @@ from_image() {
         "${buildah[@]}" inspect --format '{{.Docker.Config.Healthcheck.Test}}' "$arch" | grep healthcheck
     done
     local run=(chroot --userspec=65532:65532 "$("${buildah[@]}" mount "$(go env GOARCH)")")
-    "${run[@]}" /bin/holdfastd &>holdfastd.log &
+    STATE_DIRECTORY=/data "${run[@]}" /bin/holdfastd &>holdfastd.log &
     await_port 7620
     "${run[@]}" /bin/holdfast acquire image
     helm template holdfast --plain-http "$CHART_URL/holdfast" --version "$version" | grep -E "image: \"?$IMAGE:$version"

@@ -5,6 +5,7 @@ set -euxo pipefail
 here=$(dirname "$0") release=${REPO:?}/bin/release
 : "${VERSION:?}" "${REPOSITORY:?}"
 ip link set lo up
+export XDG_STATE_HOME=$PWD/state
 # shellcheck source=deploy/check/testdata/install/machine.sh
 source "$here/machine.sh"
 # shellcheck source=deploy/check/testdata/install/readme.sh
@@ -127,7 +128,8 @@ install_deb() {
     [[ $(stat -c %U:%G:%a /etc/holdfast/env) == root:holdfast:640 ]]
     ls /usr/share/man/man1/holdfast{,d,-run}.1.gz /usr/share/doc/holdfast/{docs/reference/configuration.md,examples/README.md,copyright,THIRD-PARTY-NOTICES}
     for program in holdfast holdfastd; do bash -c ". /usr/share/bash-completion/completions/$program && complete -p $program"; done
-    serve setpriv --reuid holdfast --regid holdfast --clear-groups /usr/bin/holdfastd --config /etc/holdfast/env
+    install -d -o holdfast /var/lib/holdfast # as systemd would
+    STATE_DIRECTORY=/var/lib/holdfast serve setpriv --reuid holdfast --regid holdfast --clear-groups /usr/bin/holdfastd --config /etc/holdfast/env
     use_programs /usr/bin
 
     echo HOLDFAST_UI=off >>/etc/holdfast/env

@@ -60,12 +60,12 @@ rm "$env"
 systemctl restart holdfastd
 [[ $(acquire kept) == 409 ]]
 
-: 'A root-only file overrides the unit and sets other variables.'
+: 'A root-only file changes settings and other variables.'
 token=only-for-this-test
 install -m 600 /dev/null "$env"
-restart_with "HOLDFAST_AUTH_TOKEN=only-for-\\\\\nthis-test\nHOLDFAST_JOURNAL=always\nGOMEMLIMIT=1GiB\n"
+restart_with "HOLDFAST_AUTH_TOKEN=only-for-\\\\\nthis-test\nHOLDFAST_JOURNAL=interval\nGOMEMLIMIT=1GiB\n"
 [[ $(acquire kept) == 401 && $(acquire kept $token) == 409 ]]
-[[ $(grep -zcxE 'HOLDFAST_JOURNAL=always|GOMEMLIMIT=1GiB' "/proc/$(systemctl show -P MainPID holdfastd)/environ") == 2 ]]
+[[ $(grep -zcxE 'HOLDFAST_JOURNAL=interval|GOMEMLIMIT=1GiB' "/proc/$(systemctl show -P MainPID holdfastd)/environ") == 2 ]]
 
 : 'The service does not start if systemd would drop the auth token.'
 for before in 'export ' '\xef\xbb\xbf' 'A=\xe9\n' 'A="\n' '# \\\n'; do
@@ -74,13 +74,13 @@ for before in 'export ' '\xef\xbb\xbf' 'A=\xe9\n' 'A="\n' '# \\\n'; do
     grep "$env: line 1: systemd would" "$log"
 done
 
-: 'A secret that only a shell would expand needs single quotes.'
+: 'A secret that only a shell would expand is refused, even in single quotes.'
 # shellcheck disable=SC2016 # not to be expanded
 literal='${LOCK_SERVER_TOKEN}'
 if restart_with "HOLDFAST_AUTH_TOKEN=$literal\n"; then exit 1; fi
-restart_with "HOLDFAST_AUTH_TOKEN='$literal'\n"
-[[ $(acquire kept "$literal") == 409 ]]
-grep 'rotate it' "$log"
+: >"$log"
+if restart_with "HOLDFAST_AUTH_TOKEN='$literal'\n"; then exit 1; fi
+for file in check.log "$log"; do grep 'easy to guess' "$file"; done
 
 : 'The check and the start explain the sandbox.'
 install -d -o holdfast /var/opt/holdfast /var/tmp/holdfast /run/user/holdfast
@@ -88,12 +88,16 @@ if restart_with 'HOLDFAST_DATA_DIR=/var/opt/holdfast\n'; then exit 1; fi
 for file in check.log "$log"; do grep ReadWritePaths=/var/opt/holdfast "$file"; done
 override ReadWritePaths=/var/opt/holdfast
 restart_with 'HOLDFAST_DATA_DIR=/var/opt/holdfast\n'
-if restart_with 'HOLDFAST_DATA_DIR=/run/user/holdfast\n'; then exit 1; fi # like /home
+like_home='HOLDFAST_DATA_DIR=/run/user/holdfast\nHOLDFAST_JOURNAL=off\n' # a journal in /run is refused
+if restart_with "$like_home"; then exit 1; fi
 for file in check.log "$log"; do grep 'ReadWritePaths=/run/user/holdfast and ProtectHome=read-only' "$file"; done
 override 'ReadWritePaths=/run/user/holdfast\nProtectHome=read-only'
-restart_with 'HOLDFAST_DATA_DIR=/run/user/holdfast\n'
-restart_with 'HOLDFAST_DATA_DIR=/var/tmp/holdfast\n'
-for file in check.log "$log"; do grep 'every restart loses all locks' "$file"; done
+restart_with "$like_home"
+for volatile in /var/tmp/holdfast /run/user/holdfast; do
+    : >"$log"
+    if restart_with "HOLDFAST_DATA_DIR=$volatile\n"; then exit 1; fi
+    for file in check.log "$log"; do grep 'every restart would lose all locks' "$file"; done
+done
 echo "$token" | install -m 644 /dev/stdin /var/tmp/token
 echo "$token" | install -m 600 /dev/stdin /etc/holdfast/root-only
 for bad in HOLDFAST_DATA_DIR=/var/tmp/holdfast/data HOLDFAST_AUTH_TOKEN_FILE={/var/tmp/token,/etc/holdfast/root-only} 'GOMEMLIMIT=1GiB # heap' \
@@ -117,8 +121,8 @@ restart_with ''
 holdfastd check-service
 
 : 'The check follows drop-ins.'
-override 'Environment='
-if restart_with 'HOLDFAST_JOURNAL=always\n'; then exit 1; fi
+override 'Environment=\nStateDirectory='
+if restart_with ''; then exit 1; fi
 # shellcheck disable=SC2016 # for systemd
 override 'Environment="FLAGS=--data-dir %S/other"\nStateDirectory=other\nExecStart=\nExecStart=/usr/bin/holdfastd $FLAGS'
 restart_with 'HOLDFAST_DATA_DIR=/missing/data\n'
@@ -136,9 +140,9 @@ follow cluster 'systemctl enable'
 follow install 'systemctl stop'
 block raft HOLDFAST_CLUSTER_MODE=raft >>"$env"
 for node in n2:763 n3:764; do
-    install -d -o holdfast "/run/${node%:*}"
+    install -d -o holdfast "/var/opt/${node%:*}"
     systemd-run --uid holdfast --unit "${node%:*}" holdfastd --config "$env" --node "${node%:*}" \
-        --data-dir "/run/${node%:*}" --native-addr "${node#*:}0" --http-addr "${node#*:}1"
+        --data-dir "/var/opt/${node%:*}" --native-addr "${node#*:}0" --http-addr "${node#*:}1"
 done
 follow cluster 'systemctl enable'
 eventually holdfast --auth-token-file /etc/holdfast/token run job -- true
