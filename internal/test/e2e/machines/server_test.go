@@ -20,7 +20,7 @@ type storage struct {
 }
 
 var storages = []storage{
-	{"journal", 1, "holdfast_journal_bytes", []string{"HOLDFAST_JOURNAL=always"}},
+	{"journal", 1, "holdfast_journal_bytes", nil},
 	{"raft", 3, "holdfast_raft_log_bytes", []string{
 		"HOLDFAST_CLUSTER_MODE=raft", "HOLDFAST_HTTP_STANDBY=forward", "HOLDFAST_SUSPICION=5s", "HOLDFAST_HEARTBEAT=500ms",
 	}},

@@ -46,7 +46,7 @@ func guestSettings(s storage) (lines string) {
 		name, port := fmt.Sprint("n", i+1), guestPort+10*i
 		cluster.Nodes = append(cluster.Nodes, &harness.Node{
 			Name: name, NativeAddr: fmt.Sprint("127.0.0.1:", port-1), HTTPAddr: fmt.Sprint("0.0.0.0:", port), PeerAddr: fmt.Sprint("127.0.0.1:", port),
-			Env: []string{"HOLDFAST_DATA_DIR=/data/" + name},
+			Env: []string{"HOLDFAST_DATA_DIR=/data/" + name, "HOLDFAST_ALLOW_ANONYMOUS=true"},
 		})
 	}
 	for _, n := range cluster.Nodes {

@@ -33,6 +33,13 @@ func TestStorageIsRefused(t *testing.T) {
 	}
 }
 
+func TestMemoryOnlyMustBeChosen(t *testing.T) {
+	t.Parallel()
+	const port = "--native-addr=127.0.0.1:7620" // with port 0, a node stays in memory on every system
+	expect(t, server(port), 2, "pass --journal off")
+	expect(t, server(port, "--journal", "off", "--check-config"), 0, "")
+}
+
 func TestConfigFileTakesAWindowsPath(t *testing.T) {
 	t.Parallel()
 	token := writeFile(t, "token", "let-me-in-at-once\r\n")
@@ -44,7 +51,7 @@ func TestConfigFileTakesAWindowsPath(t *testing.T) {
 func TestPortInUseIsExplained(t *testing.T) {
 	t.Parallel()
 	s := harness.StartServer(t, harness.Holdfastd)
-	expect(t, server("--native-addr", s.NativeAddr), 1, "choose other ports")
+	expect(t, server("--journal=off", "--native-addr", s.NativeAddr), 1, "choose other ports")
 }
 
 // startBehindRelays starts a cluster with a proxy at each node's peer address. After stop, the links are
@@ -76,7 +83,7 @@ func startBehindRelays(t *testing.T, c *harness.Cluster) (nodes []*harness.Serve
 
 // Failure detection is slower than the test's timeout, so the standby must recognize a refused connection.
 func TestFailover(t *testing.T) {
-	cluster := harness.NewCluster(t, 2, harness.SlowFailureDetection, "HOLDFAST_REPLICATION=ack")
+	cluster := harness.NewCluster(t, 2, harness.SlowFailureDetection)
 	nodes, stopRelays := startBehindRelays(t, cluster)
 	harness.AwaitReady(t, nodes)
 	token := strings.TrimSpace(expect(t, cli(nodes[0], "acquire", "k", "--lease", "5m"), 0, ""))
