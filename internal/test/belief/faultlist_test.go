@@ -52,7 +52,7 @@ var seededFaults = []struct{ name, file, old, changed string }{
 	{"a merge ends a later grant of a ticket", "internal/locks/outcomeset.go", "max(c.refOrToken>>3, t.wallClock(t.lastSent(c))) < o.grantsBefore", "found"},
 	{"a merge forgets a release by ticket", "internal/web/api_release.go", ", ThenRelease: true", ""},
 	{"a merge forgets a cancel by ticket", "internal/locks/commands.go", "t.recordCancelTicket(now, c)", ""},
-	{"a merge forgets a final extension", "internal/locks/outcomes.go", "case c.Final && !c.AtLeast:", "case false:"},
+	{"a merge forgets a final extension", "internal/locks/outcomes.go", "case c.Final && c.mayShorten():", "case false:"},
 	{"a merge forgets the releases of an idle node", "internal/replica/merge.go", "isAncestor && !t.offer.Active", "isAncestor"},
 
 	// The Redis proxy keeps the order of commands,

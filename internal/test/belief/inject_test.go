@@ -162,9 +162,14 @@ func (w *world) inject(f fault, d *lockedRand) {
 		}
 		w.crash(p, f.span)
 	case "power":
+		// Nodes with a journal wait for each other, so they may start further apart than the start grace.
+		stagger := sec
+		if !w.is("JOURNAL", "off") {
+			stagger = pick(d, sec, 10*sec)
+		}
 		for _, p := range w.running() {
 			if w.withLock(func() { stopping = p.stopping }); !stopping {
-				w.crash(p, f.span+d.durationUpTo(sec))
+				w.crash(p, f.span+d.durationUpTo(stagger))
 			}
 		}
 	case "restart":
