@@ -39,7 +39,8 @@ start() {
             pids+=($!)
         done
     fi
-    on 1 env HOLDFAST_NATIVE_ADDR="127.0.0.1:$port" HOLDFAST_HTTP_ADDR="127.0.0.1:$((port + 1))" HOLDFAST_LOG_LEVEL=error "${DAEMON:-bin/holdfastd}" &
+    on 1 env HOLDFAST_NATIVE_ADDR="127.0.0.1:$port" HOLDFAST_HTTP_ADDR="127.0.0.1:$((port + 1))" HOLDFAST_LOG_LEVEL=error \
+        XDG_STATE_HOME="$work" HOLDFAST_JOURNAL=off "${DAEMON:-bin/holdfastd}" &
     pids+=($!)
     curl -fsS -o "$work/ready" --retry 100 --retry-delay 0 --retry-max-time 10 --retry-all-errors "http://127.0.0.1:$((port + 1))/readyz" 2>>"$work/log" ||
         { cat "$work/log" >&2; exit 1; }

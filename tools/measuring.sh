@@ -36,8 +36,8 @@ awake() {
 start() {
     local cpu=$1 at=$2
     shift 2
-    on "$cpu" env HOLDFAST_NATIVE_ADDR="127.0.0.1:$at" HOLDFAST_HTTP_ADDR="127.0.0.1:$((at + 1))" HOLDFAST_LOG_LEVEL=error "$@" \
-        "${DAEMON:-bin/holdfastd}" &
+    on "$cpu" env HOLDFAST_NATIVE_ADDR="127.0.0.1:$at" HOLDFAST_HTTP_ADDR="127.0.0.1:$((at + 1))" HOLDFAST_LOG_LEVEL=error \
+        XDG_STATE_HOME="$work" HOLDFAST_JOURNAL=off "$@" "${DAEMON:-bin/holdfastd}" &
     pids+=($!)
 }
 
@@ -46,7 +46,7 @@ member() {
     local i=$1 cpu=$2 at=$3
     shift 3
     start "$cpu" $((at + 2 * i - 2)) "HOLDFAST_NODE=n$i" "HOLDFAST_PEERS=n1=http://127.0.0.1:$((at + 1)),n2=http://127.0.0.1:$((at + 3))" \
-        HOLDFAST_CLUSTER_SECRET=only-for-a-measurement "$@"
+        HOLDFAST_CLUSTER_SECRET=only-for-a-measurement HOLDFAST_REPLICATION=async "$@"
 }
 
 # ready PORT: waits until the node is active, or a standby in step.

@@ -30,7 +30,7 @@ const warmUpFactor = 2
 
 // clientWorkloads returns the workloads that measure the client libraries.
 func clientWorkloads(o options) []workload {
-	node, programs := holdfastStarter(o.holdfastdPath), filepath.Join(o.repoRoot, "bench/compare/programs")
+	node, programs := holdfastStarter(o.holdfastdPath, inMemory), filepath.Join(o.repoRoot, "bench/compare/programs")
 	python := func(library string) clientBenchmark {
 		return scriptBenchmark(o.runPython, o.duration/2, filepath.Join(programs, "locks.py"), library)
 	}
@@ -51,7 +51,18 @@ func clientWorkloads(o options) []workload {
 			on("Go", node, benchmarkGoClient, nil),
 		}}
 	}
-	return []workload{withCallers("Clients, 1 caller", 1), withCallers("Clients, 50 callers", 50)}
+	withFsync := func(title string, callers int) workload {
+		load := loadSpec{conns: callers, duration: o.duration}
+		redisPy := &row{name: "redis-py", start: startDurableRedis, clientBench: python("redis"), load: load}
+		return workload{title, []*row{
+			redisPy,
+			{name: "Python", start: holdfastStarter(o.holdfastdPath), clientBench: python("holdfast"), reference: redisPy, load: load},
+		}}
+	}
+	return []workload{
+		withFsync("Clients with fsync, 1 caller", 1), withFsync("Clients with fsync, 50 callers", 50),
+		withCallers("Clients in memory, 1 caller", 1), withCallers("Clients in memory, 50 callers", 50),
+	}
 }
 
 // interpreter runs Python or Node.js with the pinned Redis libraries, and returns its output.

@@ -32,11 +32,11 @@ func TestCompare(t *testing.T) {
 	text, _ := os.ReadFile(o.svgPath)
 	measured := regexp.MustCompile(`(?m)^\|[^|]+\|[^|]+\| [1-9]`)
 	servers, clients, _ := strings.Cut(table.String(), "| Workload | Client |")
-	if got := len(measured.FindAllString(clients, -1)); got != 10 {
+	if got := len(measured.FindAllString(clients, -1)); got != 14 {
 		t.Errorf("%d client rates in\n%s", got, clients)
 	}
 	for pattern, want := range map[string]int{
-		`\| Python \|.*\) of redis-py \|`:    2,
+		`\| Python \|.*\) of redis-py \|`:    4,
 		`\| JavaScript \|.*\) of ioredis \|`: 2,
 		`\| Baseline \| [\d,]+ \| 1 \|`:      3,
 		`\| Baseline, TLS \|`:                3,

@@ -88,7 +88,7 @@ func countRun(program string, rounds int) (profile, error) {
 	s := new(server)
 	defer s.stop()
 	s.addr, s.httpAddr = s.reserveAddr(), s.reserveAddr()
-	env := append(s.nodeSettings(), "GOMAXPROCS=1", "GOGC=off", "GODEBUG=asyncpreemptoff=1")
+	env := append(s.nodeSettings(), inMemory, "GOMAXPROCS=1", "GOGC=off", "GODEBUG=asyncpreemptoff=1")
 	err = s.spawn(env, "valgrind", "--tool=cachegrind", "--cache-sim=no", "--fair-sched=yes",
 		"--log-file=valgrind.log", "--cachegrind-out-file=counts", program)
 	if err != nil {

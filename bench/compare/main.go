@@ -76,14 +76,14 @@ func serverWorkloads(o options) []workload {
 	single, pipelined := loadSpec{conns: 1, pipelineDepth: 1, duration: o.duration}, loadSpec{conns: 8, pipelineDepth: 128, duration: o.duration}
 	fifty, socket := loadSpec{conns: 50, pipelineDepth: 1, duration: o.duration}, loadSpec{conns: 1, pipelineDepth: 128, duration: o.duration}
 	hold := loadSpec{conns: 8, pipelineDepth: 128, heldKeys: o.heldKeys}
-	node, tlsNode := holdfastStarter(o.holdfastdPath), holdfastTLSStarter(o.holdfastdPath)
+	node, tlsNode := holdfastStarter(o.holdfastdPath, inMemory), holdfastTLSStarter(o.holdfastdPath)
 	on := func(name string, s serverStarter, p func() protocol, l loadSpec) *row {
 		return &row{name: name, start: s, protocol: p, load: l}
 	}
 	withBaseline := func(title string, rows []*row) workload {
 		if o.baselinePath != "" {
 			rows = slices.Insert(rows, 0,
-				on("Baseline", holdfastStarter(o.baselinePath), newNative, rows[0].load),
+				on("Baseline", holdfastStarter(o.baselinePath, inMemory), newNative, rows[0].load),
 				on("Baseline, TLS", holdfastTLSStarter(o.baselinePath), newNative, rows[0].load))
 		}
 		return workload{title, rows}

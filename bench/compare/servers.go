@@ -41,14 +41,23 @@ func floorStarter(kind string) serverStarter {
 	}
 }
 
-func startRedis(s *server) error {
+func startRedis(s *server) error { return s.startRedis("--appendonly", "no") }
+
+func startDurableRedis(s *server) error {
+	return s.startRedis("--appendonly", "yes", "--appendfsync", "always")
+}
+
+func (s *server) startRedis(args ...string) error {
 	s.addr = s.reserveAddr()
 	host, port, _ := net.SplitHostPort(s.addr)
-	if err := s.spawn(nil, "redis-server", "--bind", host, "--port", port, "--save", "", "--appendonly", "no"); err != nil {
+	if err := s.spawn(nil, "redis-server", append(args, "--bind", host, "--port", port, "--save", "")...); err != nil {
 		return err
 	}
 	return retryUntilReady(s.checkListening)
 }
+
+// inMemory is the setting of every node whose row does not name a journal or fsync.
+const inMemory = "HOLDFAST_JOURNAL=off"
 
 // holdfastStarter returns a starter for a single node.
 func holdfastStarter(program string, settings ...string) serverStarter {

@@ -26,7 +26,7 @@ func holdfastTLSStarter(program string) serverStarter {
 		if s.tls, err = writeCertificate(file); err != nil {
 			return err
 		}
-		return holdfastStarter(program, "HOLDFAST_TLS_CERT="+file, "HOLDFAST_TLS_KEY="+file)(s)
+		return holdfastStarter(program, inMemory, "HOLDFAST_TLS_CERT="+file, "HOLDFAST_TLS_KEY="+file)(s)
 	}
 }
 

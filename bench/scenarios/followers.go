@@ -22,12 +22,12 @@ const (
 	changePause = 200 * time.Millisecond
 )
 
-// priorityHoldfast is Holdfast in its default mode.
+// priorityHoldfast is Holdfast in priority mode, in memory and with async replication.
 type priorityHoldfast struct{ holdfast }
 
 func (p priorityHoldfast) command(m *member, peers string) *exec.Cmd {
 	cmd := p.holdfast.command(m, peers)
-	cmd.Env = append(cmd.Env, "HOLDFAST_CLUSTER_MODE=priority")
+	cmd.Env = append(cmd.Env, "HOLDFAST_CLUSTER_MODE=priority", "HOLDFAST_JOURNAL=off", "HOLDFAST_REPLICATION=async")
 	return cmd
 }
 

@@ -9,12 +9,12 @@ import (
 	"os/exec"
 )
 
-// singleHoldfast makes every member a node of its own.
+// singleHoldfast makes every member a node of its own, in memory.
 type singleHoldfast struct{ holdfast }
 
 func (singleHoldfast) command(m *member, _ string) *exec.Cmd {
 	cmd := exec.Command(*holdfastPath)
-	cmd.Env = []string{"HOLDFAST_NATIVE_ADDR=" + m.clientAddr, "HOLDFAST_HTTP_ADDR=" + m.peerAddr}
+	cmd.Env = []string{"HOLDFAST_NATIVE_ADDR=" + m.clientAddr, "HOLDFAST_HTTP_ADDR=" + m.peerAddr, "HOLDFAST_JOURNAL=off"}
 	return cmd
 }
 
