@@ -94,14 +94,14 @@ func TestProcedureTurnASingleNodeIntoACluster(t *testing.T) {
 	harness.FullTier(t)
 	t.Parallel()
 	p := readProcedure(t, "raft.md", "## Turn a single node into a cluster", "")
-	p.says("1. Check that the node has a [journal]", "as it does under the systemd service")
+	p.says("1. If you have turned the node's [journal]", "off, stop the clients first")
 	s := newSite(t, 1, currentVersion)
 	existing := s.machines[0]
 	existing.unset("HOLDFAST_NODE") // a single node needs no name
 	s.startWithLocks()
 
 	p.says("2. Install the same release on two more machines, with empty data directories",
-		"3. Give all three nodes the settings", "List the existing node first in `HOLDFAST_PEERS`**, and keep its data directory")
+		"3. Give all three nodes the settings", "List the existing node first in `HOLDFAST_PEERS`**, and keep its [data directory]")
 	added := []*machine{s.addMachine(), s.addMachine()}
 	existing.set("HOLDFAST_NODE=n1", "HOLDFAST_CLUSTER_SECRET_FILE=/etc/holdfast/secret")
 	s.setEverywhere(append(raftSettings(t), s.peers())...)
@@ -224,12 +224,11 @@ func TestProcedureSwitchModes(t *testing.T) {
 	harness.FullTier(t)
 	t.Parallel()
 	p := readProcedure(t, "raft.md", "## Switch modes", "")
-	p.says("1. Run priority mode with", "and the first listed node active", "2. Stop the standbys, then the active node", "3. Change the settings", "without the journal, and start all nodes")
-	s := newSite(t, 3, currentVersion, p.code("HOLDFAST_JOURNAL="))
+	p.says("1. Run priority mode with the default journal", "and the first listed node active", "2. Stop the standbys, then the active node", "3. Change the settings", "keep each node's", "and start all nodes")
+	s := newSite(t, 3, currentVersion)
 	s.startWithLocks()
 	for _, m := range slices.Backward(s.machines) {
 		m.stopService()
-		m.unset("HOLDFAST_JOURNAL")
 	}
 	s.setEverywhere(raftSettings(t)...)
 	s.startAll()
@@ -240,7 +239,6 @@ func TestProcedureSwitchModes(t *testing.T) {
 	s.discardRaftLogs()
 	for _, m := range s.machines {
 		m.unset("HOLDFAST_CLUSTER_MODE")
-		m.unset("HOLDFAST_JOURNAL")
 	}
 	s.startAll()
 	s.expectLocksLost()

@@ -15,7 +15,7 @@ import (
 // A single node's journal and a cluster under load survive a rollback to the previous release.
 func TestRollback(t *testing.T) {
 	withPrevious(t, func(t *testing.T, released version) {
-		single, stored := newNode(t, "HOLDFAST_JOURNAL=always"), expectedLocks{}
+		single, stored := newNode(t, journalAlways), expectedLocks{}
 		for i, v := range []version{currentVersion, released, currentVersion} {
 			single.start(v)
 			single.awaitOK("/active")

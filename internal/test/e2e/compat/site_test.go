@@ -64,9 +64,10 @@ func raftSettings(t *testing.T) []string {
 func (s *site) addMachine(settings ...string) *machine {
 	etc := s.t.TempDir()
 	m := &machine{
-		node: newNode(s.t, "HOLDFAST_JOURNAL=interval", "INVOCATION_ID=1"), // as the unit and systemd set them
+		node: newNode(s.t, "INVOCATION_ID=1"), // as systemd sets it
 		site: s, name: fmt.Sprint("n", len(s.machines)+1), installed: s.old, envFile: filepath.Join(etc, "env"),
 	}
+	m.useDefaultDataDir("STATE_DIRECTORY=" + m.dataDir)
 	m.authToken, s.machines = siteAuthToken, append(s.machines, m)
 	m.writeFile(filepath.Join(etc, "secret"), "a-secret-for-tests")
 	m.writeFile(filepath.Join(etc, "token"), siteAuthToken)
@@ -176,10 +177,18 @@ func (m *machine) moveAway(names ...string) {
 	}
 }
 
+// unitSettings returns what the unit of the installed release sets.
+func (m *machine) unitSettings() []string {
+	if m.installed.name == currentVersion.name {
+		return nil
+	}
+	return []string{"HOLDFAST_DATA_DIR=" + m.dataDir, "HOLDFAST_JOURNAL=interval"}
+}
+
 // startService returns when systemctl start would: once the ports are open, in sync or not.
 func (m *machine) startService() {
 	m.t.Helper()
-	m.start(m.installed, m.settings...)
+	m.start(m.installed, append(m.unitSettings(), m.settings...)...)
 	harness.AwaitListening(m.t, m.process.Log)
 }
 
@@ -232,7 +241,7 @@ func (m *machine) shell(command string) (string, error) {
 	m.writeFile(m.envFile, strings.Join(m.settings, "\n"))
 	etc := filepath.Dir(m.envFile)
 	m.writeFile(etc+"/holdfastd.service", fmt.Sprintf("[Service]\nUser=%d\nEnvironment=%s\nEnvironmentFile=%s\nExecStart=%s",
-		os.Getuid(), strings.Join(m.env, " "), m.envFile, etc+"/holdfastd"))
+		os.Getuid(), strings.Join(append(m.unitSettings(), m.env...), " "), m.envFile, etc+"/holdfastd"))
 	os.Remove(etc + "/holdfastd")
 	if err := os.Symlink(m.installed.serverPath(), etc+"/holdfastd"); err != nil {
 		m.t.Fatal(err)
