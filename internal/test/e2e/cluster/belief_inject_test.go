@@ -52,9 +52,9 @@ func (d draws) activeSurvives(kind string) bool {
 	case kind == "freeze":
 		return mode == "single"
 	case kind == "restart":
-		return mode != "single" || d["JOURNAL"] != ""
+		return mode != "single" || d["JOURNAL"] != "off"
 	case kind == "power" || mode == "single":
-		return d["JOURNAL"] == "always"
+		return d["JOURNAL"] == ""
 	default:
 		return mode == "ack"
 	}

@@ -34,7 +34,7 @@ func TestContendedKeyAfterAKill(t *testing.T) {
 // stallsAfterAKill reports whether a key that four clients compete for stays blocked, by the grace
 // period or a lease, after the active node is killed.
 func stallsAfterAKill(t *testing.T) bool {
-	s := startCluster(t, 3)
+	s := startCluster(t, 3, asyncReplication)
 	ctx, cancel := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
 	defer clients.Wait()

@@ -37,7 +37,7 @@ func (l *workload) declareCrash(killed *node, from instant) {
 // nothing older.
 func TestKillTheActive(t *testing.T) {
 	t.Parallel()
-	s := startCluster(t, 3)
+	s := startCluster(t, 3, asyncReplication)
 	l := startLoad(t, s, shortLease)
 	from := l.replicatedUntil(s.nodes[0])
 	s.nodes[0].kill()
@@ -46,10 +46,10 @@ func TestKillTheActive(t *testing.T) {
 	l.finishAndCheck()
 }
 
-// With ack replication, every change that a client saw confirmed survives the crash.
+// With ack replication, the default, every change that a client saw confirmed survives the crash.
 func TestKillTheActiveWithAck(t *testing.T) {
 	t.Parallel()
-	s := startCluster(t, 3, "HOLDFAST_REPLICATION=ack")
+	s := startCluster(t, 3)
 	l := startLoad(t, s, time.Minute)
 	s.nodes[0].kill()
 	s.awaitStable(s.nodes[1])
@@ -61,7 +61,7 @@ func TestKillTheActiveWithAck(t *testing.T) {
 // state.
 func TestKillAndRestartTheActive(t *testing.T) {
 	t.Parallel()
-	s := startCluster(t, 3, fastFailback, "HOLDFAST_REPLICATION=ack")
+	s := startCluster(t, 3, fastFailback, noJournal)
 	l := startLoad(t, s, time.Minute)
 	for range 2 {
 		s.nodes[0].kill()
@@ -75,7 +75,7 @@ func TestKillAndRestartTheActive(t *testing.T) {
 // The second node is killed after the first; the third still has the full state.
 func TestKillOneAfterTheOther(t *testing.T) {
 	t.Parallel()
-	s := startCluster(t, 3, "HOLDFAST_REPLICATION=ack")
+	s := startCluster(t, 3)
 	l := startLoad(t, s, time.Minute)
 	s.nodes[0].kill()
 	s.awaitStable(s.nodes[1])

@@ -89,7 +89,7 @@ func TestFailoverDropsWaitersWithoutTicket(t *testing.T) {
 // All nodes are killed and restart with empty tables. The locks are lost, but tokens still rise.
 func TestTokensRiseWhenAllRestart(t *testing.T) {
 	t.Parallel()
-	s := startCluster(t, 3)
+	s := startCluster(t, 3, noJournal)
 	var highest uint64
 	for life := range 3 {
 		c := s.nodes[0].mustDial()

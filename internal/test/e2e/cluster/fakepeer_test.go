@@ -22,13 +22,13 @@ type fakePeer struct {
 	transport *link.Transport
 	heartbeat replica.Heartbeat // template for its heartbeats; nonce and echo are filled in
 
-	mu                           sync.Mutex // guards the fields below
-	link                         replica.LinkID
-	nonce                        uint64
-	targetNonce, echoedNonce     uint64
-	protocolMajor, protocolMinor uint16        // the target's protocol version
-	linksLost                    int           // number of links that went down
-	changed                      chan struct{} // closed and replaced at each input
+	mu                       sync.Mutex // guards the fields below
+	link                     replica.LinkID
+	nonce                    uint64
+	targetNonce, echoedNonce uint64
+	targetHello              replica.Hello // whose versions the fake peer adopts
+	linksLost                int           // number of links that went down
+	changed                  chan struct{} // closed and replaced at each input
 }
 
 // newFakePeer links to the node to, posing as the last node of the cluster, which must not be
@@ -90,13 +90,16 @@ func (p *fakePeer) helloLocked() *replica.Hello {
 	for _, n := range p.target.cluster.nodes {
 		names = append(names, n.name)
 	}
-	return &replica.Hello{Name: names[p.rank], Rank: p.rank, Incarnation: 4711, Major: p.protocolMajor, Minor: p.protocolMinor, Names: names, Wall: time.Now().UnixMilli()}
+	return &replica.Hello{
+		Name: names[p.rank], Rank: p.rank, Incarnation: 4711, Names: names, Wall: time.Now().UnixMilli(),
+		Major: p.targetHello.Major, Minor: p.targetHello.Minor, MaxVersion: p.targetHello.MaxVersion,
+	}
 }
 
 func (p *fakePeer) handleMessageLocked(m replica.Message) {
 	switch m := m.(type) {
 	case *replica.Hello:
-		p.protocolMajor, p.protocolMinor = m.Major, m.Minor
+		p.targetHello = *m
 		p.sendLocked(p.helloLocked())
 	case *replica.Heartbeat:
 		p.targetNonce, p.echoedNonce = m.Nonce, m.Echo

@@ -137,7 +137,7 @@ func newNetnsCluster(t *testing.T, n int, env ...string) *netnsCluster {
 		ns.runCommand("", "ip", "link", "set", "eth0", "up")
 		w.nodeNamespaces, hosts = append(w.nodeNamespaces, ns), append(hosts, host)
 	}
-	w.testCluster = newClusterAt(t, hosts, append([]string{harness.DefaultFailureTimeout}, env...)...)
+	w.testCluster = newClusterAt(t, hosts, append([]string{harness.DefaultFailureTimeout, "HOLDFAST_ALLOW_ANONYMOUS=true"}, env...)...)
 	w.testCluster.dial = hub.dial
 	for i, member := range w.nodes {
 		member.startCommand = w.nodeNamespaces[i].startCommand

@@ -24,6 +24,9 @@ const (
 	nativePort    = "7620"
 	httpPort      = "7621"
 	clusterSecret = "a-secret-for-tests"
+
+	noJournal        = "HOLDFAST_JOURNAL=off"
+	asyncReplication = "HOLDFAST_REPLICATION=async"
 )
 
 // testCluster holds the nodes of a cluster, ordered by rank.

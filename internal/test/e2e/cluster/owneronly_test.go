@@ -25,7 +25,6 @@ func TestOwnerOnly(t *testing.T) {
 	tokens := writeTokensFile(t, map[string]string{"alice": "lock", "bob": "lock", "ops": "operate"})
 	s := newCluster(t, 2, "HOLDFAST_OWNER_ONLY=true", "HOLDFAST_TOKENS_FILE="+tokens, "HOLDFAST_REPLICATION=ack", "HOLDFAST_HTTP_STANDBY=forward", fastFailback)
 	s.httpClient.Transport = authRoundTripper{s.httpClient.Transport, "ops"}
-	enableJournals(t, s)
 	s.start()
 	n1, n2 := s.nodes[0], s.nodes[1]
 	token := n1.expectStatus(n1.mustDialAs("alice"), harness.Try("k", longLease), wire.StatusGranted).Token

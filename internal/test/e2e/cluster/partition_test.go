@@ -40,7 +40,7 @@ func TestOneLinkDown(t *testing.T) {
 // ends up active because of its rank, with all locks of the other side.
 func TestPartitionAndRestart(t *testing.T) {
 	t.Parallel()
-	w := newNetnsCluster(t, 3, fastFailback)
+	w := newNetnsCluster(t, 3, fastFailback, noJournal)
 	w.start()
 	n1, n2 := w.nodes[0], w.nodes[1]
 	l := startLoad(t, w.testCluster, shortLease)

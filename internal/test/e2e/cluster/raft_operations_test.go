@@ -130,14 +130,14 @@ func TestRaftMembership(t *testing.T) {
 func TestRaftMigration(t *testing.T) {
 	t.Parallel()
 	const keys, downtime = 5000, 2 * time.Second
-	s := newCluster(t, 3, "HOLDFAST_JOURNAL=always")
+	s := newCluster(t, 3)
 	s.assignDataDirs()
 	s.start()
 	lock := s.nodes[0].acquireTimedLock("k")
 	s.nodes[0].acquireMany("many/", keys)
 	for _, n := range slices.Backward(s.nodes) {
 		n.stop()
-		n.env = append(slices.DeleteFunc(n.env, func(v string) bool { return v == "HOLDFAST_JOURNAL=always" }), raftMode, noFailback)
+		n.env = append(n.env, raftMode, noFailback)
 	}
 	time.Sleep(downtime) // must count against the lease
 	check := func(leader *node) {
