@@ -115,7 +115,7 @@ func (c *renewalCluster) expectHealthy(reason string) {
 		warns := i == 1 && reason != ""
 		for where, shown := range map[string]bool{
 			"JSON":      status.Nodes[i].Warning != "",
-			"API":       strings.Contains(c.get(n, "/v1/node?certificate_warning=1"), `"certificate_warning":"peers may refuse`),
+			"API":       strings.Contains(c.get(n, "/v1/node"), `"certificate_warning":"peers may refuse`),
 			"dashboard": strings.Contains(c.get(n, "/"), "peers may refuse"),
 			"metrics":   !strings.Contains(c.get(n, "/metrics"), "\nholdfast_certificate_warning 0\n"),
 		} {
@@ -123,8 +123,8 @@ func (c *renewalCluster) expectHealthy(reason string) {
 				c.t.Errorf("n%d, %s: warns %v, want %v", i+1, where, shown, warns)
 			}
 		}
-		if body := c.get(n, "/v1/node") + c.get(n, "/readyz"); strings.Contains(body, "certificate") {
-			c.t.Errorf("n%d tells without being asked: %s", i+1, body)
+		if body := c.get(n, "/readyz"); strings.Contains(body, "certificate") {
+			c.t.Errorf("n%d warns in /readyz, which needs no auth token: %s", i+1, body)
 		}
 	}
 }

@@ -32,7 +32,7 @@ type reader struct {
 func newReader(t *testing.T, page string) *reader {
 	r := &reader{t: t, blocks: codeBlocks(t, page), used: map[int]bool{}, dir: t.TempDir()}
 	r.env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "HOLDFAST_") })
-	r.env = append(r.env, "PATH="+r.dir+":"+filepath.Dir(harness.Holdfast.Path())+":"+os.Getenv("PATH"))
+	r.env = append(r.env, harness.StateEnv(t), "PATH="+r.dir+":"+filepath.Dir(harness.Holdfast.Path())+":"+os.Getenv("PATH"))
 	return r
 }
 

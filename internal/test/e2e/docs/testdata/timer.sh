@@ -18,7 +18,7 @@ free_key() { holdfast force-release jobs/sync-orders --reason test --yes; }
 install_job() { printf '#!/bin/sh\n%s\n' "$1" >job && install job /usr/local/bin/sync-orders; }
 
 export HOLDFAST_ADDRS=127.0.0.1:7630 # not the default, so the unit must read its file
-holdfastd --native-addr "$HOLDFAST_ADDRS" &
+holdfastd --native-addr "$HOLDFAST_ADDRS" --data-dir /run/holdfast-data &
 until holdfast status; do sleep 0.05; done
 install "$(command -v holdfast)" /usr/local/bin
 install -d -o daemon /run/job /etc/jobs

@@ -20,10 +20,12 @@ cd /root/reader
 printf '#!/bin/sh\ntrue\n' | tee report.sh deploy.sh /root/tools/make /root/tools/python >/dev/null
 chmod +x report.sh deploy.sh /root/tools/*
 export PATH=$programs:/root/tools:$PATH HOME=/root HOLDFAST_LOG_LEVEL=error
+unset XDG_STATE_HOME
 
 holdfastd &
 for n in 1 2 3; do
     HOLDFAST_NODE=n$n HOLDFAST_NATIVE_ADDR=10.0.0.$n:7620 HOLDFAST_HTTP_ADDR=10.0.0.$n:7621 HOLDFAST_CLUSTER_SECRET=between-the-nodes-1 \
+        HOLDFAST_DATA_DIR=/root/n$n HOLDFAST_ALLOW_ANONYMOUS=true \
         HOLDFAST_PEERS=n1=http://10.0.0.1:7621,n2=http://10.0.0.2:7621,n3=http://10.0.0.3:7621 holdfastd &
 done
 unset HOLDFAST_LOG_LEVEL
