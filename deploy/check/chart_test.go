@@ -83,6 +83,7 @@ func TestChartSettings(t *testing.T) {
 		{"env.HOLDFAST_AUTO_RELOAD=", "AUTO_RELOAD", ""},
 		{"mode=priority", "JOURNAL", "always"}, // 0.2.6 would set the journal aside after a rollback
 		{"mode=priority,env.HOLDFAST_JOURNAL=interval", "JOURNAL", "interval"},
+		{"mode=priority,env.HOLDFAST_JOURNAL=", "JOURNAL", "always"},
 		{"mode=raft", "JOURNAL", ""},
 		// Another value would discard the stored cluster ID.
 		{"mode=priority,peers=2,replicas=2", "PEERS", "holdfast-0=http://holdfast-0.holdfast-nodes:7621,holdfast-1=http://holdfast-1.holdfast-nodes:7621"},
