@@ -3,6 +3,7 @@ package harness
 import (
 	"os/exec"
 	"regexp"
+	"runtime"
 	"testing"
 )
 
@@ -19,7 +20,12 @@ func ServerEnv(env ...string) []string {
 }
 
 // StateEnv returns the variable that puts default data directories in a new temporary directory.
-func StateEnv(t testing.TB) string { return "XDG_STATE_HOME=" + t.TempDir() }
+func StateEnv(t testing.TB) string {
+	if runtime.GOOS == "windows" { // it has no data directories, and Wine 8 cannot remove a t.TempDir
+		return "XDG_STATE_HOME="
+	}
+	return "XDG_STATE_HOME=" + t.TempDir()
+}
 
 // StartServer starts p, a build of holdfastd, with ServerEnv(env...), and waits until it listens. Its
 // default data directory is new.
