@@ -49,7 +49,7 @@ func TestCanaryWithoutHeldLocks(t *testing.T) {
 	}
 }
 
-// A server that restarts without a journal forgets all locks. The canary must report the lost
+// A server that restarts without its data directory forgets all locks. The canary must report the lost
 // locks, and that service resumed.
 func TestCanaryReportsLostLocks(t *testing.T) {
 	t.Parallel()

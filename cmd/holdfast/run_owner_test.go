@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"holdfast/internal/test/harness"
 )
 
 // The deadlock search follows owner labels, so all locks of one job need the same one.
@@ -48,5 +50,5 @@ func TestInvalidInheritedOwner(t *testing.T) {
 // holdfastd refuses to start with a variable that resembles one of its settings.
 func TestServerAcceptsTheEnvironmentOfRun(t *testing.T) {
 	t.Parallel()
-	startServer(t).startRun("a", "--also-key", "b", "--", holdfastd.Path(), "--check-config").wantExit(0)
+	startServer(t).startRun("a", "--also-key", "b", "--", "env", harness.StateEnv(t), holdfastd.Path(), "--check-config").wantExit(0)
 }

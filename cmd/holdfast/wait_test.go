@@ -26,8 +26,8 @@ func startWithoutQuorum(t *testing.T) *testServer {
 func TestWaitOutlastsAnOutage(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
-	journal := []string{"HOLDFAST_DATA_DIR=" + t.TempDir(), "HOLDFAST_JOURNAL=always"}
-	crashed := startServer(t, journal...)
+	state := harness.StateEnv(t)
+	crashed := startServer(t, state)
 	h := crashed.holdLock("job")
 	queued := crashed.startRun("job", append([]string{"--wait", "10m"}, shellArgs(waitForever)...)...)
 	h.awaitWaiter()
@@ -44,7 +44,7 @@ func TestWaitOutlastsAnOutage(t *testing.T) {
 	}
 	try.wantExit(exitFailure)
 
-	restarted := startServer(t, append(journal, "HOLDFAST_NATIVE_ADDR="+crashed.nativeAddr)...)
+	restarted := startServer(t, state, "HOLDFAST_NATIVE_ADDR="+crashed.nativeAddr)
 	minority.process.Kill()
 	startServer(t, "HOLDFAST_NATIVE_ADDR="+minority.nativeAddr)
 	bounded.wantExit(0)

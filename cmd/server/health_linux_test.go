@@ -15,7 +15,7 @@ func TestHealthcheckWithoutIPv6Loopback(t *testing.T) {
 	harness.NeedRoot(t, "a network namespace")
 	harness.Need(t, "ip", "nsenter")
 	t.Parallel()
-	env := []string{"PATH=" + os.Getenv("PATH"), "HOLDFAST_HTTP_ADDR=[::]:7621"}
+	env := []string{"PATH=" + os.Getenv("PATH"), "HOLDFAST_HTTP_ADDR=[::]:7621", "HOLDFAST_ALLOW_ANONYMOUS=true", harness.StateEnv(t)}
 	cmd := exec.Command("sh", "-ec", `ip link set lo up; ip -6 address flush dev lo; exec "$0"`, harness.Holdfastd.Path())
 	cmd.Env, cmd.SysProcAttr = env, &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
 	harness.Start(t, cmd)
