@@ -89,7 +89,7 @@ func TestKillOneAfterTheOther(t *testing.T) {
 // redirects them all and grants none.
 func TestPauseTheActive(t *testing.T) {
 	t.Parallel()
-	s := startCluster(t, 3, harness.DefaultFailureTimeout, "HOLDFAST_PREEMPT=false")
+	s := startCluster(t, 3, asyncReplication, harness.DefaultFailureTimeout, "HOLDFAST_PREEMPT=false")
 	l := startLoad(t, s, shortLease)
 	old, next := s.nodes[0], s.nodes[1]
 	c := old.mustDial()

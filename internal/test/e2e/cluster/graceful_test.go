@@ -157,7 +157,7 @@ func TestStopWhileTheSuccessorHangs(t *testing.T) {
 
 // The successor dies before the switchover, as it begins, or as soon as it is active. The third
 // node then takes over. If the successor was already active, which can happen in each case, its
-// crash may lose confirmed changes.
+// crash may lose confirmed changes with async replication.
 func TestStopWhileTheSuccessorDies(t *testing.T) {
 	t.Parallel()
 	for name, die := range map[string]func(n1, n2 *node){
@@ -173,7 +173,7 @@ func TestStopWhileTheSuccessorDies(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := startCluster(t, 3)
+			s := startCluster(t, 3, asyncReplication)
 			n1, n2, n3 := s.nodes[0], s.nodes[1], s.nodes[2]
 			l := startLoad(t, s, shortLease)
 			at := l.now()

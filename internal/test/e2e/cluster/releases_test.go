@@ -18,7 +18,7 @@ import (
 func TestReleasesSurviveTheActive(t *testing.T) {
 	t.Parallel()
 	const locks = 50
-	p := newProxiedCluster(t, 2)
+	p := newProxiedCluster(t, 2, asyncReplication)
 	p.start()
 	n1, n2 := p.nodes[0], p.nodes[1]
 	c, err := client.New(p.nativeAddrs(), client.WithDialer(p.dial))

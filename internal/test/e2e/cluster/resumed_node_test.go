@@ -14,7 +14,7 @@ import (
 // node resumes with its stale table, none of those claims blocks a key again.
 func TestResumedNodeRevivesNoClaims(t *testing.T) {
 	t.Parallel()
-	w := newNetnsCluster(t, 3, "HOLDFAST_PREEMPT=false", "HOLDFAST_SUSPICION=3s", "HOLDFAST_START_GRACE=4s") // leaves time to pause n1 before the failover
+	w := newNetnsCluster(t, 3, asyncReplication, "HOLDFAST_PREEMPT=false", "HOLDFAST_SUSPICION=3s", "HOLDFAST_START_GRACE=4s") // leaves time to pause n1 before the failover
 	w.start()
 	n1, n2 := w.nodes[0], w.nodes[1]
 	c := n1.mustDial()
