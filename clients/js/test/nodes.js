@@ -2,8 +2,10 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { request } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -12,6 +14,9 @@ const SERVER = process.env.HOLDFASTD ?? fileURLToPath(new URL("../../../bin/hold
 
 /** How long anything may take: machines that run tests may stand still for seconds. */
 const PATIENCE_MS = 30_000;
+
+const STATE = mkdtempSync(join(tmpdir(), "holdfast-state-"));
+process.on("exit", () => rmSync(STATE, { recursive: true, force: true }));
 
 /** A process that runs, or has run, with these settings. */
 export class Node {
@@ -22,7 +27,7 @@ export class Node {
   constructor(settings = {}) {
     this.address = "127.0.0.1:0";
     this.http = "127.0.0.1:0";
-    this.#settings = settings;
+    this.#settings = { XDG_STATE_HOME: mkdtempSync(join(STATE, "node-")), ...settings };
   }
 
   /** Resolves when it listens. */

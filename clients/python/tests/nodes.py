@@ -8,13 +8,16 @@ import logging
 import os
 import re
 import secrets
+import shutil
 import signal
 import subprocess
+import tempfile
 import threading
 import time
 import unittest
 import urllib.parse
 import urllib.request
+import weakref
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, ClassVar
@@ -36,6 +39,8 @@ class Node:
     def __init__(self, **settings: str) -> None:
         self.address = settings.setdefault("HOLDFAST_NATIVE_ADDR", "127.0.0.1:0")
         self.http = settings.setdefault("HOLDFAST_HTTP_ADDR", "127.0.0.1:0")
+        settings["XDG_STATE_HOME"] = tempfile.mkdtemp(prefix="holdfast-state-")
+        weakref.finalize(self, shutil.rmtree, settings["XDG_STATE_HOME"], ignore_errors=True)
         self._settings = settings
         self._log: list[str] = []
         self.start()

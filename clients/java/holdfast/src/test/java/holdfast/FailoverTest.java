@@ -70,7 +70,7 @@ class FailoverTest {
 
     @Test
     void boundLockSurvivesARestartWithAJournal() throws Exception {
-        try (Cluster node = Cluster.single("HOLDFAST_JOURNAL=always", "HOLDFAST_REATTACH_GRACE=10s");
+        try (Cluster node = Cluster.single("HOLDFAST_REATTACH_GRACE=10s");
                 Holdfast client = node.builder().build();
                 Grant grant = client.acquire("key", BOUND)) {
             node.killAll();
@@ -82,7 +82,7 @@ class FailoverTest {
 
     @Test
     void restartWithoutAJournalLosesTheLock() throws Exception {
-        try (Cluster node = Cluster.single(); Holdfast client = node.builder().build()) {
+        try (Cluster node = Cluster.single("HOLDFAST_JOURNAL=off"); Holdfast client = node.builder().build()) {
             Grant grant = client.acquire("key", BOUND);
             node.killAll();
             node.restartAll();

@@ -134,7 +134,7 @@ class SettingsTest {
     void tokenFileSurvivesARotation() throws Exception {
         Path servers = Files.writeString(files.resolve("server"), SECRET);
         Path clients = Files.writeString(files.resolve("client"), SECRET + "\r\n");
-        try (Cluster node = Cluster.single("HOLDFAST_AUTH_TOKEN_FILE=" + servers, "HOLDFAST_JOURNAL=always");
+        try (Cluster node = Cluster.single("HOLDFAST_AUTH_TOKEN_FILE=" + servers);
                 Holdfast client = Holdfast.builder()
                         .fromEnv(Map.of("HOLDFAST_ADDRS", node.address(0), "HOLDFAST_AUTH_TOKEN_FILE", clients.toString())).build();
                 Grant grant = client.acquire("key")) {

@@ -94,7 +94,7 @@ public final class Cluster implements AutoCloseable {
         }
     }
 
-    /** Starts one node. It keeps its locks across a restart only with {@code HOLDFAST_JOURNAL=always}. */
+    /** Starts one node. It keeps its locks across a restart, unless it has {@code HOLDFAST_JOURNAL=off}. */
     public static Cluster single(String... env) {
         return new Cluster(1, "", env);
     }
