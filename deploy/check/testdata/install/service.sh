@@ -102,11 +102,11 @@ echo "$token" | install -m 644 /dev/stdin /var/tmp/token
 echo "$token" | install -m 600 /dev/stdin /etc/holdfast/root-only
 for bad in HOLDFAST_DATA_DIR=/var/tmp/holdfast/data HOLDFAST_AUTH_TOKEN_FILE={/var/tmp/token,/etc/holdfast/root-only} 'GOMEMLIMIT=1GiB # heap' \
     HOLDFAST_DATA_DIR=/var/opt/missing/data HOLDFAST_HTTP_ADDR={127.0.0.1:443,10.9.9.9:7621}; do
-    if restart_with "$bad\n"; then exit 1; fi
+    if restart_with "HOLDFAST_ALLOW_ANONYMOUS=true\n$bad\n"; then exit 1; fi
 done
 
 : 'The check knows which ports the service can open.'
-systemd-run --unit other --service-type notify holdfastd --native-addr 7630 --http-addr 7631
+systemd-run --unit other --service-type notify holdfastd --native-addr 7630 --http-addr 7631 --journal off
 if restart_with 'HOLDFAST_HTTP_ADDR=7631\n'; then exit 1; fi
 systemctl stop other
 for bounding in '' CapabilityBoundingSet=~CAP_SYS_ADMIN; do
