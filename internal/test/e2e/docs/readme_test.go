@@ -4,6 +4,7 @@ package docs
 
 import (
 	"context"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -55,7 +56,7 @@ func TestReadmeCommands(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), pageTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-c", readmePrelude+pageScript(t, readme)+"bin/holdfast status\n")
-	cmd.Dir = clone
+	cmd.Dir, cmd.Env = clone, append(os.Environ(), harness.StateEnv(t))
 	out, err := cmd.CombinedOutput()
 	jobs, shown := jobLinePattern.FindAllStringSubmatch(string(out), -1), jobLinePattern.FindAllString(readFile(t, readme), -1)
 	if err != nil || len(jobs) < 2 || len(jobs) != len(shown) || !strings.Contains(string(out), "Raft mode") {
