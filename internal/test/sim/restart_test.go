@@ -15,8 +15,9 @@ import (
 //	stop N, crash N, start N   for each digit of N
 //	wipe N                     delete those journals
 //	grant                      the active node grants a new key
-//	slow                       states take seconds to transfer
+//	slow D                     set that latency from the first fetch on
 //	run D                      advance the clock
+//	safe D                     the same, and no node that lacks a grant may serve meanwhile
 //	waits N                    no node is active, and these say that they wait
 //	serves                     one node is active, and has every grant
 //	forgot                     one node is active, and lacks a grant
@@ -28,13 +29,14 @@ func TestRestartOfAllNodes(t *testing.T) {
 		"the wait ends":                         stopInOrder + "start 0; run 59s; waits 0; run 2s; forgot",
 		"it ends with that of the first":        stopInOrder + "start 1; run 50s; start 0; run 9s; waits 01; run 2s; forgot",
 		"a peer that leaves again is awaited":   "crash 2; stop 0; grant; crash 1; start 01; run 5s; crash 1; run 2s; start 2; run 5s; waits 02",
-		"a large state is fetched":              stopInOrder + "slow; start 012; run 30s; serves",
+		"a large state is fetched":              "crash 2; stop 0; grant; stop 1; start 01; run 5s; slow 600ms; start 2; safe 30s; serves",
 		"all crash":                             "crash 0; grant; crash 12; start 0; run 30s; waits 0; start 12; run 1s; serves",
 		"the last node serves alone":            stopInOrder + "start 2; run 3s; serves",
 		"also after a crash":                    "stop 0; stop 1; grant; crash 2; start 2; run 3s; serves",
 		"and after every restart":               stopInOrder + "start 2; run 3s; grant; stop 2; start 2; run 3s; serves",
 		"another serves from its journal":       stopInOrder + "start 02; run 3s; serves",
 		"it is no longer last once one is back": stopInOrder + "start 02; run 3s; stop 2; grant; crash 0; start 2; run 30s; waits 2",
+		"nor when that one has gone again":      stopInOrder + "start 02; run 3s; crash 0; crash 2; start 2; run 30s; waits 2",
 		"a crashed peer has not shut down":      "crash 0; stop 1; stop 2; start 2; run 30s; waits 2",
 		"nodes that stop together all wait":     "stop 012; start 1; run 30s; waits 1",
 		"an empty node does not wait":           stopInOrder + "wipe 0; start 0; run 3s; forgot",
@@ -72,8 +74,16 @@ func (r *restartScript) play(step string) bool {
 	case "run":
 		d, _ := time.ParseDuration(arg)
 		w.run(d)
+	case "safe":
+		d, _ := time.ParseDuration(arg)
+		return r.runWithoutForgetting(d)
 	case "slow":
-		w.latency = func() time.Duration { return 400 * time.Millisecond }
+		latency, _ := time.ParseDuration(arg)
+		w.onSend = func(_ *process, msg replica.Message) {
+			if _, isFetch := msg.(*replica.Fetch); isFetch { // links do not form at a high latency
+				w.latency = func() time.Duration { return latency }
+			}
+		}
 	case "grant":
 		key := "restart/" + strconv.Itoa(len(r.granted))
 		r.granted = append(r.granted, key)
@@ -90,6 +100,19 @@ func (r *restartScript) play(step string) bool {
 		return len(active) == 0 && waiting == arg
 	default:
 		r.control(verb, arg)
+	}
+	return true
+}
+
+func (r *restartScript) runWithoutForgetting(d time.Duration) bool {
+	const step = 10 * time.Millisecond
+	for range d / step {
+		r.world.run(step)
+		for _, p := range r.activeNodes() {
+			if !p.machine.Frozen() && p.table.Stats().Held < len(r.granted) {
+				return false
+			}
+		}
 	}
 	return true
 }
