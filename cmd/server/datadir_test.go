@@ -73,3 +73,25 @@ func TestNodeStopsAtAForeignJournal(t *testing.T) {
 	}
 	assertAllHeld(t, startProcess(t, "HOLDFAST_DATA_DIR="+dir), granted)
 }
+
+func TestLastNodeOfAClusterRestartsWithoutItsPeers(t *testing.T) {
+	t.Parallel()
+	c := harness.NewCluster(t, 2, harness.DefaultFailureTimeout, "HOLDFAST_LOG_FORMAT=json")
+	servers := c.Start(t)
+	harness.AwaitReady(t, servers)
+	servers[1].Process.Stop()
+	last := newTestDaemon(servers[0])
+	harness.Poll(t, "the standby to be down", func() bool {
+		_, body := httpRequest(t, "GET", "http://"+last.httpAddr+"/v1/cluster")
+		return strings.Contains(body, `"alive":false`)
+	})
+	granted := map[string]uint64{"job": harness.Dial(t, last.nativeAddr, "").MustAcquire("job", time.Hour)}
+	last.process.Kill()
+
+	restarted := c.StartNode(t, c.Nodes[0])
+	harness.AwaitReady(t, []*harness.Server{restarted})
+	if strings.Contains(restarted.Log.Text(), "may have a newer journal") {
+		t.Error("it has waited for its peer")
+	}
+	assertAllHeld(t, newTestDaemon(restarted), granted)
+}

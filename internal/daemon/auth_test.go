@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/netip"
 	"os"
 	"slices"
@@ -249,6 +250,27 @@ func TestReplacedSingleTokenEndsAfterFiveMinutes(t *testing.T) {
 			}
 			w.wantLogged(`"tokens revoked"`, 2)
 		}, "HOLDFAST_AUTO_RELOAD="+autoReload)
+	}
+}
+
+func TestStartedDaemonEndsAGraceWithoutAutoReload(t *testing.T) {
+	const secret = secretPrefix + "first"
+	testenv.Set(t, "HOLDFAST_NATIVE_ADDR=127.0.0.1:0", "HOLDFAST_HTTP_ADDR=127.0.0.1:0", "HOLDFAST_AUTH_TOKEN="+secret)
+	d, err := New(config.Load(config.Sources{}), logging.New(io.Discard, "text", "n1"), "test", Host{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	short := slices.Clone(d.auth.Tokens())
+	short[0].Grace = time.Second
+	d.auth.Replace(short)
+	connected, _ := d.auth.Identify([]byte(secret), netip.IPv6Loopback(), time.Now())
+	d.auth.Replace(nil)
+	d.Start()
+	defer d.Stop(nil)
+	select {
+	case <-connected.Done():
+	case <-time.After(4 * tokenPollInterval):
+		t.Error("the caller keeps its rights")
 	}
 }
 
