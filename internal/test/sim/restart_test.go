@@ -14,6 +14,7 @@ import (
 //
 //	stop N, crash N, start N   for each digit of N
 //	wipe N                     delete those journals
+//	strand                     n0 crashes with an event that only its journal has
 //	grant                      the active node grants a new key
 //	slow D                     set that latency from the first fetch on
 //	run D                      advance the clock
@@ -30,6 +31,8 @@ func TestRestartOfAllNodes(t *testing.T) {
 		"it ends with that of the first":        stopInOrder + "start 1; run 50s; start 0; run 9s; waits 01; run 2s; forgot",
 		"a peer that leaves again is awaited":   "crash 2; stop 0; grant; crash 1; start 01; run 5s; crash 1; run 2s; start 2; run 5s; waits 02",
 		"a large state is fetched":              "crash 2; stop 0; grant; stop 1; start 01; run 5s; slow 600ms; start 2; safe 30s; serves",
+		"also when the wait has ended":          "crash 2; stop 0; grant; stop 1; slow 600ms; start 01; safe 90s; serves",
+		"a diverged state is awaited":           "strand; run 2s; grant; crash 12; slow 400ms; start 012; safe 30s",
 		"all crash":                             "crash 0; grant; crash 12; start 0; run 30s; waits 0; start 12; run 1s; serves",
 		"the last node serves alone":            stopInOrder + "start 2; run 3s; serves",
 		"also after a crash":                    "stop 0; stop 1; grant; crash 2; start 2; run 3s; serves",
@@ -84,6 +87,12 @@ func (r *restartScript) play(step string) bool {
 				w.latency = func() time.Duration { return latency }
 			}
 		}
+	case "strand":
+		r.setCutBothWays(0, 1, true)
+		r.setCutBothWays(0, 2, true)
+		r.submitOnce(w.nodes[0], locks.Command{Op: locks.OpAcquire, Key: []byte("stranded"), Lease: time.Second})
+		w.nodes[0].crash()
+		w.healAll()
 	case "grant":
 		key := "restart/" + strconv.Itoa(len(r.granted))
 		r.granted = append(r.granted, key)
