@@ -87,13 +87,14 @@ func (s *Settings) InUserState() bool { return s.inUserState }
 
 // checkStorage reports the settings with which the node would not keep its locks.
 func (s *Settings) checkStorage() {
-	if !s.Valid("HOLDFAST_JOURNAL", "HOLDFAST_DATA_DIR", "HOLDFAST_NATIVE_ADDR", "HOLDFAST_HTTP_ADDR") || (s.Journal == "off" && !s.Raft()) {
+	if !s.Valid("HOLDFAST_JOURNAL", "HOLDFAST_DATA_DIR", "HOLDFAST_NATIVE_ADDR", "HOLDFAST_HTTP_ADDR") {
 		return
 	}
+	s.checkAbandonedData()
 	switch {
+	case s.Journal == "off" && !s.Raft():
 	case s.DataDir != "":
 		s.checkVolatileDataDir()
-		s.checkAbandonedData()
 	case s.Raft(): // checkRaft reports it
 	case s.fixedPort() == 0:
 		s.addProblem("HOLDFAST_JOURNAL", "%s requires HOLDFAST_DATA_DIR, which has no default with port 0", string(s.Journal))

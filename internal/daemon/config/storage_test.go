@@ -61,12 +61,12 @@ func TestConfigFileMustNotLeaveTheServicesLocksBehind(t *testing.T) {
 			os.WriteFile(filepath.Join(service, stored), nil, 0o600)
 		}
 		load := func(dir string, vars ...string) *Settings {
-			file := writeTempFile(t, "HOLDFAST_JOURNAL=interval\nHOLDFAST_DATA_DIR="+dir)
+			file := writeTempFile(t, "HOLDFAST_JOURNAL=off\nHOLDFAST_DATA_DIR="+dir)
 			return loadArgs(t, []string{"--config", file}, append(vars, "STATE_DIRECTORY="+service)...)
 		}
 		s := load(service + "/other")
 		hasLocks := stored == "journal" || stored == "raft/0.wal"
-		if strings.Contains(fmt.Sprint(s.Problems), "has this node's locks") != hasLocks || s.Journal != "interval" || string(s.DataDir) != service+"/other" {
+		if strings.Contains(fmt.Sprint(s.Problems), "has this node's locks") != hasLocks || s.Journal != "off" || string(s.DataDir) != service+"/other" {
 			t.Errorf("with %q: %s %s, problems %q", stored, s.DataDir, s.Journal, s.Problems)
 		}
 		for _, s := range []*Settings{load(service + "/"), load("/other", "HOLDFAST_DATA_DIR=/mine")} {
