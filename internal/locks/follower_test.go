@@ -18,6 +18,7 @@ type follower struct {
 	snapshotCursor  uint64        // cursor of the next snapshot chunk
 	loadingSnapshot bool          // the snapshot is still incomplete
 	fx              Effects       // receives the snapshot chunks
+	mergedGrants    []Token       // offered for merges during the snapshot
 }
 
 func (f *follower) reset(cfg Config, skew time.Duration) {
@@ -30,7 +31,7 @@ func (f *follower) reset(cfg Config, skew time.Duration) {
 // restart empties the follower and makes it load a snapshot.
 func (f *follower) restart(cfg Config, skew time.Duration) {
 	f.reset(cfg, skew)
-	f.loadingSnapshot = true
+	f.loadingSnapshot, f.mergedGrants = true, nil
 }
 
 // applyStep applies the events of one step. It then loads the next snapshot chunk or, if the
@@ -76,11 +77,17 @@ func (f *follower) apply(now Time, e *Event, mayRefuse bool) error {
 	return nil
 }
 
+// hasMergedGrant reports whether a snapshot's event repeats a grant that a merge has brought back
+// since the snapshot of its key began. The follower has it from the event stream already.
+func (f *follower) hasMergedGrant(e *Event) bool {
+	return e.Kind == EventGrant && slices.Contains(f.mergedGrants, e.Token)
+}
+
 // loadChunk applies the next snapshot chunk, and compares the whole state after the last.
 func (f *follower) loadChunk(h *harness) error {
 	f.snapshotCursor = h.table.Snapshot(h.now, f.snapshotCursor, 3, &f.fx)
 	for i := range f.fx.Events {
-		if err := f.apply(h.now, &f.fx.Events[i], false); err != nil {
+		if err := f.apply(h.now, &f.fx.Events[i], f.hasMergedGrant(&f.fx.Events[i])); err != nil {
 			return err
 		}
 		if f.fx.Events[i].Kind == EventPrepend {

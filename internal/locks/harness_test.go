@@ -225,12 +225,23 @@ func (h *harness) nextKeysToActivate(limit int) (names []string) {
 	return names
 }
 
+func (h *harness) copyNextNoticeBatch() {
+	m := h.model
+	for name := range m.keys {
+		m.hadLargePool = m.hadLargePool || m.hasManyHolders([]byte(name))
+	}
+	if m.hadLargePool {
+		m.nextNoticeBatch = h.table.NextNoticeBatch()
+	}
+}
+
 func (h *harness) compareStep() error {
 	if h.onEffects != nil {
 		h.onEffects(&h.fx)
 	}
 	defer h.model.resetEffects()
 	defer h.fx.Reset()
+	h.copyNextNoticeBatch()
 	replies := normalizePushes(h.fx.Replies, h.model.hasManyHolders)
 	wanted := normalizePushes(h.model.replies, h.model.hasManyHolders)
 	normalizePositions(replies, wanted, h.model.queueLength)

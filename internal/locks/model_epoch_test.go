@@ -18,6 +18,9 @@ func (m *model) promote(now Time, rank uint8, skew time.Duration) {
 		for _, c := range slices.Concat(k.holders, k.queue) {
 			c.session, c.deadlineSeq, c.maybeKnown = 0, 0, false // these fields are not replicated
 			c.deadline = c.deadline.Add(skew)
+			if c.sentAgain != 0 {
+				c.sentAgain = c.sentAgain.Add(skew)
+			}
 		}
 	}
 	m.beginEpoch(now)

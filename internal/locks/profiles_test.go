@@ -167,6 +167,11 @@ var profiles = []profile{
 		p.restartEvery, p.boundPercent, p.detachPercent, p.numKeys = 60, 80, 15, 3
 		p.timeSteps, p.leases = []time.Duration{0, 0, ms, 50 * ms, 400 * ms}, []time.Duration{5 * time.Second}
 	}),
+	newProfile("bound grants are repeated in several epochs", func(p *profile) {
+		p.cfg.KeepInheritedBound, p.cfg.MaxLease, p.leases = true, time.Hour, []time.Duration{time.Minute}
+		p.restartEvery, p.boundPercent, p.numKeys, p.numTickets, p.ticketPercent = 30, 100, 1, 3, 100
+		p.sharedPercent, p.slots = 100, []uint16{0}
+	}),
 	newProfile("promotions within the grace", func(p *profile) {
 		p.restartEvery, p.waits = 20, []time.Duration{0}
 		p.timeSteps = []time.Duration{0, 0, ms, 50 * ms, 400 * ms}
