@@ -326,15 +326,18 @@ func (c *checker) checkStateChecksum(p *process, at replica.Position) {
 // checkFreeze checks invariant 6, and checks the state when a freeze ends.
 func (c *checker) checkFreeze(p *process) {
 	frozen := p.machine.Frozen()
-	switch limit := 4500*time.Millisecond + c.world.cfg.FailureTimeout; {
+	switch {
 	case !frozen && p.frozenAt != 0: // the freeze may have been for a merge
 		p.frozenAt = 0
 		c.checkReleasedStayReleased(p)
 		c.checkHigherTokenWins(p)
 	case !frozen:
 	case p.frozenAt == 0:
-		p.frozenAt = c.world.now
-	case c.world.now-max(p.frozenAt, p.resumedAt) > limit:
-		c.fail("n%d has been frozen (active, but granting nothing) for %v; the limit is %v", p.rank, c.world.now-p.frozenAt, limit)
+		p.frozenAt, p.freezeLimit = c.world.now, 4500*time.Millisecond+c.world.cfg.FailureTimeout
+		if p.node.Status().Reason == replica.WhyStart.String() { // it may wait for a diverged journal
+			p.freezeLimit = max(p.freezeLimit, c.world.cfg.RestartWait+c.world.cfg.FailureTimeout)
+		}
+	case c.world.now-max(p.frozenAt, p.resumedAt) > p.freezeLimit:
+		c.fail("n%d has been frozen (active, but granting nothing) for %v; the limit is %v", p.rank, c.world.now-p.frozenAt, p.freezeLimit)
 	}
 }

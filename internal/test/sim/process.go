@@ -55,6 +55,7 @@ type process struct {
 	epoch           replica.Epoch
 	promotedEpoch   replica.Epoch // the last epoch that it started by a promotion
 	frozenAt        time.Duration // 0 if it is not frozen
+	freezeLimit     time.Duration // how long that freeze may last
 }
 
 // timerInterval is how often a process runs its due work. It must be at most half a heartbeat.

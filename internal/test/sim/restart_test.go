@@ -13,17 +13,21 @@ import (
 // Each script starts with n0 active and all three in sync. Its steps are separated by semicolons:
 //
 //	stop N, crash N, start N   for each digit of N
+//	pause N, resume N          likewise
 //	wipe N                     delete those journals
 //	strand                     n0 crashes with an event that only its journal has
 //	grant                      the active node grants a new key
-//	slow D                     set that latency from the first fetch on
+//	slow D                     set that latency from the next fetch or offer on
+//	promote                    advance the clock until a node is active
 //	run D                      advance the clock
 //	safe D                     the same, and no node that lacks a grant may serve meanwhile
 //	waits N                    no node is active, and these say that they wait
+//	misses N                   one node is active, and says that it waits for this one
 //	serves                     one node is active, and has every grant
 //	forgot                     one node is active, and lacks a grant
 func TestRestartOfAllNodes(t *testing.T) {
 	const stopInOrder = "stop 0; grant; stop 1; grant; stop 2; "
+	const onlyN1Knows = "strand; run 2s; crash 2; grant; crash 1; "
 	for name, script := range map[string]string{
 		"the first node waits for all":          stopInOrder + "start 0; run 50s; waits 0; start 12; run 1s; serves",
 		"two wait for the third":                stopInOrder + "start 0; run 10s; start 1; run 40s; waits 01; start 2; run 1s; serves",
@@ -33,6 +37,10 @@ func TestRestartOfAllNodes(t *testing.T) {
 		"a large state is fetched":              "crash 2; stop 0; grant; stop 1; start 01; run 5s; slow 600ms; start 2; safe 30s; serves",
 		"also when the wait has ended":          "crash 2; stop 0; grant; stop 1; slow 600ms; start 01; safe 90s; serves",
 		"a diverged state is awaited":           "strand; run 2s; grant; crash 12; slow 400ms; start 012; safe 30s",
+		"one offer covers an equal state":       "strand; run 2s; grant; crash 12; start 012; promote; pause 2; run 200ms; resume 2; safe 2s; grant",
+		"even that of a peer that has failed":   "strand; run 2s; grant; crash 12; start 012; promote; crash 1; safe 1s; grant",
+		"a peer that fails to offer is awaited": onlyN1Knows + "start 012; promote; crash 1; safe 30s; misses 1; slow 100ms; start 1; safe 5s; serves",
+		"that wait ends too":                    onlyN1Knows + "start 012; promote; crash 1; safe 57s; run 2s; grant; forgot",
 		"all crash":                             "crash 0; grant; crash 12; start 0; run 30s; waits 0; start 12; run 1s; serves",
 		"the last node serves alone":            stopInOrder + "start 2; run 3s; serves",
 		"also after a crash":                    "stop 0; stop 1; grant; crash 2; start 2; run 3s; serves",
@@ -77,13 +85,19 @@ func (r *restartScript) play(step string) bool {
 	case "run":
 		d, _ := time.ParseDuration(arg)
 		w.run(d)
+	case "promote":
+		for i := 0; i < 5000 && len(r.activeNodes()) == 0; i++ {
+			w.run(time.Millisecond)
+		}
+		return len(r.activeNodes()) == 1
 	case "safe":
 		d, _ := time.ParseDuration(arg)
 		return r.runWithoutForgetting(d)
 	case "slow":
 		latency, _ := time.ParseDuration(arg)
 		w.onSend = func(_ *process, msg replica.Message) {
-			if _, isFetch := msg.(*replica.Fetch); isFetch { // links do not form at a high latency
+			switch msg.(type) {
+			case *replica.Fetch, *replica.Offer: // links do not form at a high latency
 				w.latency = func() time.Duration { return latency }
 			}
 		}
@@ -98,7 +112,9 @@ func (r *restartScript) play(step string) bool {
 		r.granted = append(r.granted, key)
 		return len(active) == 1 && r.submitOnce(active[0], locks.Command{Op: locks.OpAcquire, Key: []byte(key), Lease: time.Hour}).Code == locks.Granted
 	case "serves", "forgot":
-		return len(active) == 1 && (active[0].table.Stats().Held == len(r.granted)) == (verb == "serves")
+		return len(active) == 1 && !active[0].machine.Frozen() && (active[0].table.Stats().Held == len(r.granted)) == (verb == "serves")
+	case "misses":
+		return len(active) == 1 && strings.Contains(active[0].machine.RestartWaitReason(), "(n"+arg+")")
 	case "waits":
 		waiting := ""
 		for _, p := range w.nodes {
@@ -131,6 +147,10 @@ func (r *restartScript) control(verb, ranks string) {
 		switch p := r.world.nodes[digit-'0']; {
 		case verb == "start":
 			p.start()
+		case verb == "pause":
+			p.pause()
+		case verb == "resume":
+			p.resume()
 		case verb == "wipe":
 			p.journalFile = journalFile{}
 		case verb == "stop":
