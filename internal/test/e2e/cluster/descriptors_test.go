@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"holdfast/internal/test/harness"
+	"holdfast/wire"
 
 	"golang.org/x/sys/unix"
 )
@@ -51,6 +52,8 @@ func TestNoDescriptorsLeft(t *testing.T) {
 	s := startCluster(t, 3, "HOLDFAST_TAKEBACK_DELAY=100ms")
 	n1, n2, n3 := s.nodes[0], s.nodes[1], s.nodes[2]
 	s.awaitReplicated(n1)
+	// After a grant the journal is open. Otherwise n1 would switch over because it cannot create one.
+	n1.expectStatus(n1.mustDial(), harness.Try("job", longLease), wire.StatusGranted)
 	marks := logMarks(s.nodes)
 	was := n1.setDescriptorLimit(n1.lowestFreeDescriptor())
 	waiting, err := net.DialTimeout("tcp", n1.nativeAddr(), harness.Timeout) // the kernel completes the handshake, but accept fails
