@@ -10,7 +10,7 @@ import (
 // seededFaults each break one rule that keeps clients from relying on a lock that has ended, or that
 // matters only where two features meet.
 var seededFaults = []struct{ name, file, old, changed string }{
-	{"an at-least extension shortens", "internal/locks/commands.go", "if c.AtLeast {", "if false {"},
+	{"an at-least extension shortens", "internal/locks/commands.go", "return !c.AtLeast && ", "return "},
 	{"an unanswered plain extension is forgotten", "client/internal/hold/lease.go", "length := min(x.safeLength, granted)", "length := granted"},
 	{"a plain extension does not cap Until", "client/internal/hold/lease.go", "x.Plain && until < l.until", "false"},
 	{"a bound grant forgets its earlier connections", "internal/locks/sessions.go", "if t.moveToFallback(id, fx) {", "if false {"},

@@ -14,7 +14,7 @@ import (
 var relayFaults = []struct{ name, file, old, changed, length string }{
 	{"run ends its job after the lease", "cmd/holdfast/internal/supervise/schedule.go", "d.Kill = until.Add(-s.KillAtRemaining)", "d.Kill = until.Add(s.Lease)", "3m"},
 	{"nodes without their logs form a new cluster", "internal/quorum/bootstrap.go", "return e.cfg.WasMember &&", "return false &&", "1s"},
-	{"the Java client counts a lease from the reply", "clients/java/holdfast/src/main/java/holdfast/Acquire.java", "long start = connection.answered;", "long start = now;", "3m"},
+	{"the Java client counts a lease from the reply", "clients/java/holdfast/src/main/java/holdfast/Acquire.java", "long start = connection.answered;", "long start = core.loop.now();", "3m"},
 }
 
 // Exclusive locks and semaphores have separate recorders and models, so each fault names the keys
