@@ -15,7 +15,7 @@ def write_report(token: int) -> None:
 
 options = {"addresses": sys.argv[1:]} if sys.argv[1:] else {}
 with holdfast.Client.from_env(**options) as client:
-    result = client.try_with_lock("reports/daily", lambda lock: write_report(lock.token), lease=30, wait=10)
+    result = client.try_with_lock("reports/daily", lambda lock: write_report(lock.token), wait=10)
     if result.outcome == "busy":
         sys.exit("another machine is still at it")
     result.get()  # raises if no node was available, or the lock was lost

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from . import _wire
 from ._label import Label, encode_label
 from ._observe import Observer
+from ._tls import TokenTLS, Unset
 from ._version import __version__
 
 if TYPE_CHECKING:
@@ -45,6 +46,16 @@ def wait_seconds(wait: Duration | None) -> float | None:
     return None if wait is None or wait is True else in_seconds(wait)
 
 
+class _NotGiven(str):
+    """The default of an option for which None is a mistake, as from os.environ.get, and "" has a meaning."""
+
+    def __repr__(self) -> str:
+        return "..."
+
+
+NOT_GIVEN: str = _NotGiven()
+
+
 class FileToken(str):
     """An auth token from a file. It is a string so that it passes through the constructors as `auth_token`."""
 
@@ -58,7 +69,8 @@ class Config:
     addresses: tuple[str, ...]
     owner: str | None  # None = default_owner()
     auth_token: str = field(repr=False)
-    tls: ssl.SSLContext | None
+    tls: ssl.SSLContext | None  # for every address
+    token_tls: TokenTLS | None  # if TLS is neither on nor off, and there is an auth token, which a reload never empties
     tls_server_name: str  # empty = the host of each address
     reconnect: float  # between two attempts of one connection
     release_retry: float  # for how long a release is retried
@@ -71,13 +83,16 @@ class Config:
     def current_auth_token(self) -> str:
         return self.auth_token.reload() if isinstance(self.auth_token, FileToken) else self.auth_token
 
+    def tls_for(self, address: str) -> ssl.SSLContext | None:
+        return self.tls if self.token_tls is None else self.token_tls.context_for(split_address(address)[0])
+
 
 def make_config(
     addresses: str | Iterable[str],
-    owner: str | None,
     auth_token: str,
-    tls: ssl.SSLContext | bool,
+    tls: ssl.SSLContext | bool | Unset | None,
     tls_server_name: str,
+    owner: str | None,
     reconnect: Duration,
     release_retry: Duration,
     ping_interval: Duration,
@@ -101,10 +116,12 @@ def make_config(
         _wire.check_text("owner", owner, _wire.MAX_OWNER)
     if not isinstance(auth_token, str):
         raise TypeError(f"auth_token: {type(auth_token).__name__}; must be a string, empty for none")
-    if not (isinstance(tls, bool) or hasattr(tls, "wrap_bio")):  # gevent and eventlet replace the class SSLContext
-        raise TypeError(f"tls: {type(tls).__name__}; must be True, or an ssl.SSLContext")
+    if tls is None:
+        tls = bool(tls_server_name) or Unset.OPTION
+    if not (isinstance(tls, (bool, Unset)) or hasattr(tls, "wrap_bio")):  # gevent and eventlet replace the class SSLContext
+        raise TypeError(f"tls: {type(tls).__name__}; must be True, False or an ssl.SSLContext")
     if tls_server_name and not tls:
-        raise ValueError("tls_server_name: needs tls")
+        raise ValueError("tls_server_name: not together with tls=False")
     if len(auth_token.encode()) > MAX_AUTH:
         raise ValueError(f"auth_token: more than {MAX_AUTH} bytes")
     for name, value in (
@@ -115,12 +132,17 @@ def make_config(
     ):
         if not 0.001 <= value <= MAX_SETTING:
             raise ValueError(f"{name}: {value}; must be 0.001 to {MAX_SETTING:.0f} seconds")
-    context = ssl.create_default_context() if tls is True else tls or None
+    context, token_tls = None, None
+    if not isinstance(tls, Unset):
+        context = ssl.create_default_context() if tls is True else tls or None
+    elif auth_token:
+        token_tls = TokenTLS(tls)
     return Config(
         listed,
         owner,
         auth_token,
         context,
+        token_tls,
         tls_server_name,
         reconnect,
         release_retry,
@@ -198,11 +220,25 @@ class Wish(NamedTuple):
     weight: int = 1  # `flags` omits WEIGHT: a request that only finds the ticket must suit any node
     owner: bytes = b""  # empty = the client's
     blockers: tuple[Hold, ...] = ()  # of the key, which cannot be released while this acquire waits; see _deadlock.py
+    enclosing: tuple[Hold, ...] = ()  # likewise, because this acquire runs inside their blocks; see _nesting.py
+    extends_by_default: bool = False  # `auto_extend` is what a block does, and was not asked for
 
     @property
     def is_named(self) -> bool:
         """Whether the ticket is its user's."""
         return bool(self.ticket)
+
+    def outside_block(self) -> Wish:
+        """Returns the wish of a plain acquire, which by default is extended only if it names no lease."""
+        if not self.extends_by_default:
+            return self
+        if not self.lease_ms:
+            if self.is_named:
+                raise ValueError("ticket: pass lease or auto_extend too, because its grant can be handed on; or use a block")
+            return self
+        if self.max_hold != DEFAULT_MAX_HOLD:
+            raise ValueError("max_hold: needs auto_extend=True if acquire names a lease; without it the lease ends the lock")
+        return self._replace(auto_extend=False)
 
     def next_attempt(self) -> int:
         """Numbers a repeated acquire, so that a node recognizes an earlier request that arrives late. A caller's ticket
@@ -215,7 +251,7 @@ def make_wish(
     lease: Duration | None,
     shared: bool,
     slots: int,
-    auto_extend: bool,
+    auto_extend: bool | None,
     max_hold: Duration,
     bound: bool,
     contended: bool,
@@ -247,8 +283,9 @@ def make_wish(
     max_hold = in_seconds(max_hold)
     if not max_hold > 0:
         raise ValueError(f"max_hold: {max_hold}; must be more than 0 seconds")
-    if max_hold != DEFAULT_MAX_HOLD and not auto_extend:
-        raise ValueError("max_hold: needs auto_extend; without it the lease ends the lock")
+    extends = auto_extend is None or bool(auto_extend)
+    if max_hold != DEFAULT_MAX_HOLD and not extends:
+        raise ValueError("max_hold: not together with auto_extend=False, where the lease ends the lock")
     if ticket is not None and not (isinstance(ticket, bytes) and len(ticket) == 16 and any(ticket)):
         raise ValueError("ticket: 16 bytes from a cryptographic random source, such as secrets.token_bytes(16)")
     flags = shared * _wire.SHARED | bound * _wire.BOUND | contended * _wire.CONTENDED
@@ -258,7 +295,10 @@ def make_wish(
         flags |= _wire.VALUE
     lease_ms = 0 if lease is None else milliseconds("lease", lease)
     raw_owner = encode_label(owner)
-    return Wish(key, raw_key, lease_ms, flags, slots, ticket or b"", auto_extend, max_hold, False, raw_value, weight, raw_owner)
+    return Wish(
+        key, raw_key, lease_ms, flags, slots, ticket or b"", extends, max_hold, False, raw_value, weight, raw_owner,
+        (), (), auto_extend is None,
+    )
 
 
 def milliseconds(name: str, duration: Duration) -> int:

@@ -29,8 +29,10 @@ class Candidacy:
         the work has said to that."""
         led, self._leads = self._leads, False
         again = self._lock._is_lost if led else self._lock._wait is None and _may_pass(error)
-        if again:
-            log.info("standing for election on %r again: %s", self._lock.key, error or "the lock was lost")
+        if again and led:
+            log.warning("standing for election on %r again, because the lock was lost%s", self._lock.key, f": {error}" if error else "")
+        elif again:
+            log.info("standing for election on %r again: %s", self._lock.key, error)
         return again
 
 

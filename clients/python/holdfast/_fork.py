@@ -57,7 +57,7 @@ def warn_of_unsafe_forks() -> None:
     master = uwsgi.masterpid()  # 0 if there is none; the first worker then forks the others
     if master == os.getpid() or (master == 0 and uwsgi.worker_id() == 0 and uwsgi.numproc > 1):
         logging.getLogger("holdfast").warning(
-            "a client is used before uWSGI forks, so a worker can hang: pass --py-call-uwsgi-fork-hooks or --lazy-apps"
+            "a client is used before uWSGI forks, so a worker can hang: pass --lazy-apps"
         )
 
 

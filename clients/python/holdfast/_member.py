@@ -26,6 +26,7 @@ from ._observe import ConnectionStatus
 from ._remembered import LastAddress, Remembered
 from ._resolve import Resolved, ip_of, resolve, until_resolved
 from ._timeout import NodeTimeout
+from ._tls import TokenTLS
 from ._waiting import Bell, now
 
 log = logging.getLogger("holdfast")
@@ -101,6 +102,10 @@ class Member:
         self._kick_interval = MIN_KICK
         # The lookup that the remembered address has overtaken. If that connection ends first, the next dial takes it over.
         self._lookup: asyncio.Task[Resolved] | None = None
+
+    @property
+    def _tls(self) -> ssl.SSLContext | None:
+        return self._config.tls_for(self.address)
 
     def kick(self) -> None:
         """Has the address dialled now rather than later."""
@@ -237,7 +242,7 @@ class Member:
 
     async def _first_connection(self) -> Connection | None:
         self._start_attempt(self)
-        due = now() + (FIRST_TLS_OVERLAP if self._config.tls else OVERLAP_EVERY)
+        due = now() + (FIRST_TLS_OVERLAP if self._tls else OVERLAP_EVERY)
         while self._attempts:
             done, _ = await asyncio.wait(self._attempts, timeout=due - now(), return_when=asyncio.FIRST_COMPLETED)
             for attempt in [each for each in self._attempts if each in done]:
@@ -293,7 +298,7 @@ class Member:
             self._discard_lookup()
             if timeout.stalled > LONG_STALL and not again:
                 return await self._attempt(again=True)
-            failure = _explained(error)
+            failure = _explained(error, self._config.token_tls)
             if last and self._last_refused:
                 failure = ConnectionError(f"{failure}; at its last address, {last.ip}: {self._last_refused}")
             return failure
@@ -374,8 +379,8 @@ class Member:
             await loop.create_connection(
                 lambda: connection,
                 sock=self.socket,
-                ssl=renewed(self._config.tls),
-                server_hostname=(self._config.tls_server_name or host) if self._config.tls else None,
+                ssl=renewed(self._tls),
+                server_hostname=(self._config.tls_server_name or host) if self._tls else None,
             )
         await connection.hello()
         self._host.slow_links.discard(self.address)
@@ -383,7 +388,7 @@ class Member:
     @contextmanager
     def _timed_handshake(self) -> Iterator[None]:
         """Surrounds the TLS handshake, if there is one, and records whether the link is slow."""
-        if not self._config.tls or self.socket is None:
+        if not self._tls or self.socket is None:
             yield
             return
         began = now()
@@ -406,11 +411,11 @@ class Member:
             sock.setsockopt(socket.IPPROTO_TCP, USER_TIMEOUT, int(silence * 1000))
 
 
-def _explained(error: Exception) -> Exception:
+def _explained(error: Exception, token_tls: TokenTLS | None) -> Exception:
     if isinstance(error, TimeoutError) and not str(error):
         return TimeoutError(f"no answer within {CONNECT_TIMEOUT:.0f} s")
     if isinstance(error, ssl.SSLError) and error.reason == "WRONG_VERSION_NUMBER":
-        return ConnectionError("this port does not speak TLS")
+        return ConnectionError("this port does not speak TLS" + (f" ({token_tls.advice})" if token_tls else ""))
     if isinstance(error, OSError) and error.errno and not isinstance(error, (ssl.SSLError, socket.gaierror)):
         return ConnectionError(_system_message(error).lower())  # asyncio's words do not say what was wrong
     return error

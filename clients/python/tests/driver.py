@@ -72,7 +72,9 @@ def lock_options(command: Command) -> dict[str, Any]:
         found["wait"] = command["wait_ms"] / 1000
     if command.get("ticket"):
         found["ticket"] = bytes.fromhex(command["ticket"])
-    return found | {name: command[name] for name in ("slots", "weight", "auto_extend", "bound") if command.get(name)}
+    if command.get("auto_extend") is not None:
+        found["auto_extend"] = command["auto_extend"]
+    return found | {name: command[name] for name in ("slots", "weight", "bound") if command.get(name)}
 
 
 def until_ms(lock: holdfast.Lock | holdfast.AsyncLock) -> int:
@@ -86,6 +88,7 @@ class Driver:
         self.sync = sync
         self.client: Any = None
         self.acquires: dict[int, tuple[asyncio.Task[None], Any]] = {}
+        self.blocks: dict[int, tuple[Callable[[], object], asyncio.Future[None]]] = {}  # what ends the work, and the outcome
         self.followers: dict[str, Any] = {}
         self.cancelled: set[int] = set()
         self.tasks: set[asyncio.Task[None]] = set()
@@ -100,6 +103,9 @@ class Driver:
             self.obey(json.loads(line))
         if self.client is not None:
             await self.call(self.client.close)
+        for leave, _ in self.blocks.values():
+            leave()
+        await asyncio.gather(*(outcome for _, outcome in self.blocks.values()), return_exceptions=True)
         await asyncio.gather(*self.tasks)
 
     def obey(self, command: Command) -> None:
@@ -110,16 +116,17 @@ class Driver:
                 self.client = holdfast.Client(command["addrs"], **options).__enter__()  # connects
             else:
                 self.client = holdfast.AsyncClient(command["addrs"], **options)
-            say(id=id, ok=True, ops=["holders", "follow", "weight"])
+            say(id=id, ok=True, ops=["holders", "follow", "weight", "block"])
         elif self.client is None:
             fail(id, NotImplementedError("new comes first"))
         elif op == "acquire":
             lock = self.client.lock(
                 command["key"],
                 **lock_options(command),
+                **({} if self.sync else {"cancel_on_loss": False}),
                 on_lost=lambda _: say(event="lost", lock=id, reason="lost"),
             )
-            self.acquires[id] = self.spawn(id, self.acquire(id, lock)), lock
+            self.acquires[id] = self.spawn(id, self.acquire(id, lock, bool(command.get("block")))), lock
         elif op == "cancel":
             self.cancel(command["target"])
             say(id=id, ok=True)
@@ -147,15 +154,43 @@ class Driver:
         await self.call(method)
         say(id=id, ok=True)
 
-    async def acquire(self, id: int, lock: Any) -> None:
+    async def acquire(self, id: int, lock: Any, block: bool) -> None:
         try:
-            if not await self.call(lock.acquire):
+            if block:
+                await self.enter(id, lock)
+            elif not await self.call(lock.acquire):
                 raise holdfast.NotAcquiredError("not granted within the wait")
         except holdfast.NotAcquiredError:
             if id in self.cancelled:
                 raise asyncio.CancelledError from None
             raise
         say(id=id, ok=True, token=lock.token, until_ms=until_ms(lock), slot_numbers=lock.slot_numbers)
+
+    async def enter(self, id: int, lock: Any) -> None:
+        """Returns once the work of a block has started."""
+        loop = asyncio.get_running_loop()
+        started: asyncio.Future[None] = loop.create_future()
+        leave: Any = threading.Event() if self.sync else asyncio.Event()
+
+        def in_thread() -> None:
+            with lock:
+                loop.call_soon_threadsafe(started.set_result, None)
+                leave.wait()
+
+        async def in_task() -> None:
+            async with lock:
+                started.set_result(None)
+                await leave.wait()
+
+        outcome = asyncio.ensure_future(in_own_thread(in_thread) if self.sync else in_task())
+        self.blocks[id] = leave.set, outcome
+        try:
+            await asyncio.wait([started, outcome], return_when=asyncio.FIRST_COMPLETED)
+        except asyncio.CancelledError:
+            outcome.cancel()
+            raise
+        if not started.done():
+            await outcome
 
     async def holders(self, id: int, op: str, key: str) -> None:
         if op == "holders":
@@ -187,10 +222,15 @@ class Driver:
             raise NotImplementedError(op)
         task, lock = self.acquires[command["lock"]]
         await asyncio.wait([task])
-        if op == "release":
+        if op == "release" and command["lock"] in self.blocks:
+            leave, outcome = self.blocks.pop(command["lock"])
+            leave()
+            await outcome
+            say(id=id, ok=True)
+        elif op == "release":
             await self.conclude(id, lock.release)
         elif op == "extend":
-            await self.call(lock.extend, command["lease_ms"] / 1000)
+            await self.call(lock.extend, command["lease_ms"] / 1000 if command.get("lease_ms") else None)
             say(id=id, ok=True, until_ms=until_ms(lock))
         elif op == "held":
             say(id=id, ok=True, held=lock.held)

@@ -126,7 +126,7 @@ class Locks(AsyncTest):
 
     async def test_ticket_gets_the_same_grant(self) -> None:
         ticket = secrets.token_bytes(16)
-        one, again = (self.client.lock(self.key, ticket=ticket) for _ in range(2))
+        one, again = (self.client.lock(self.key, ticket=ticket, lease=30) for _ in range(2))
         await one.acquire()
         await again.acquire()
         self.assertEqual(one.token, again.token)
@@ -154,7 +154,7 @@ class Losses(AsyncTest):
 
     async def test_its_own_error_is_not_hidden(self) -> None:
         with self.assertRaises(KeyError) as caught:
-            async with self.client.lock(self.key, cancel_on_loss=False) as lock:
+            async with self.client.lock(self.key, auto_extend=False, cancel_on_loss=False) as lock:
                 await shorten(lock, 0.05)
                 while lock.held:
                     await asyncio.sleep(0.01)
@@ -392,7 +392,7 @@ class Mistakes(AsyncTest):
             ("slots", {"slots": 0}),
             ("slots", {"slots": 2, "shared": True}),
             ("max_hold", {"max_hold": 0}),
-            ("max_hold", {"max_hold": 60}),  # which bounds nothing without auto_extend
+            ("max_hold", {"max_hold": 60, "auto_extend": False}),  # which bounds nothing without auto_extend
             ("ticket", {"ticket": b"short"}),
             ("ticket", {"ticket": "sixteen letters."}),
         ]
@@ -450,7 +450,7 @@ class Loops(NodeTest):
     def test_a_stopped_program_learns_of_its_loss_at_once(self) -> None:
         async def use() -> None:
             async with holdfast.AsyncClient(self.node.address) as client:
-                lock = client.lock("stopped")
+                lock = client.lock("stopped", auto_extend=False)
                 await lock.acquire()
                 await shorten(lock, 0.1)
                 time.sleep(0.2)  # the loop stands still as well

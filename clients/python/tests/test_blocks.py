@@ -190,7 +190,7 @@ class Blocks(SimulatedTest):
 
             with self.subTest(" ".join(f.__name__ for f in (form, outside, inside, work)), keys=keys):
                 self.node.token += 1
-                await self.check_loss(outside(form(self.client.lock_all(keys, lease=1), body)))
+                await self.check_loss(outside(form(self.client.lock_all(keys, lease=1, auto_extend=False), body)))
 
     async def test_a_cancellation_from_outside_stays_one(self):
         for form in FORMS:
@@ -202,7 +202,7 @@ class Blocks(SimulatedTest):
 
             with self.subTest(form.__name__), self.assertRaises(TimeoutError):
                 async with asyncio.timeout(0.5):
-                    await form(self.client.lock("a", lease=1), body)
+                    await form(self.client.lock("a", lease=1, auto_extend=False), body)
             self.assertEqual(asyncio.current_task().cancelling(), 0)
 
     async def test_cleanup_after_extend_has_raised_is_not_cancelled(self):
@@ -215,7 +215,7 @@ class Blocks(SimulatedTest):
                 await asyncio.sleep(0.5)
                 cleaned.append(True)
 
-        await self.check_loss(block(self.client.lock("a", lease=1), body))
+        await self.check_loss(block(self.client.lock("a", lease=1, auto_extend=False), body))
         self.assertEqual(cleaned, [True])
 
     async def test_a_body_that_ignores_the_error_of_extend_is_cancelled(self):
@@ -224,10 +224,10 @@ class Blocks(SimulatedTest):
                 await self.extend_late(lock)
             await asyncio.sleep(50)
 
-        await self.check_loss(block(self.client.lock("a", lease=1), body))
+        await self.check_loss(block(self.client.lock("a", lease=1, auto_extend=False), body))
 
     async def test_a_body_that_has_released_the_lost_lock_goes_on(self):
-        async with self.client.lock("a", lease=1) as lock:
+        async with self.client.lock("a", lease=1, auto_extend=False) as lock:
             self.now += 2
             with contextlib.suppress(holdfast.LockLostError):
                 await lock.release()
@@ -243,7 +243,7 @@ class Blocks(SimulatedTest):
                 self.node.token += 1
                 await lock.acquire()
 
-        await self.check_loss(block(self.client.lock("a", lease=1), body))
+        await self.check_loss(block(self.client.lock("a", lease=1, auto_extend=False), body))
 
     async def test_the_second_grant_of_a_block_is_lost_too(self):
         async def body(lock):
@@ -253,17 +253,17 @@ class Blocks(SimulatedTest):
             await lock.acquire()
             await asyncio.sleep(50)
 
-        await self.check_loss(block(self.client.lock("a", lease=1), body))
+        await self.check_loss(block(self.client.lock("a", lease=1, auto_extend=False), body))
         with self.assertRaises(holdfast.LockLostError):
-            await block(self.client.lock("a", lease=1), body)
+            await block(self.client.lock("a", lease=1, auto_extend=False), body)
         self.assertEqual(asyncio.current_task().cancelling(), 0)
 
     async def test_nested_blocks_that_are_lost_together(self):
         async def body(_):
             self.node.token += 1
-            await block(self.client.lock("b", lease=1), self.wait)
+            await block(self.client.lock("b", lease=1, auto_extend=False), self.wait)
 
-        await self.check_loss(block(self.client.lock("a", lease=1), body))
+        await self.check_loss(block(self.client.lock("a", lease=1, auto_extend=False), body))
 
     async def test_lead_campaigns_again_after_extend_has_raised(self):
         terms = []
@@ -282,7 +282,7 @@ class Blocks(SimulatedTest):
             steps = []
 
             async def consume():
-                async for _ in rows(self.client.lock("a", lease=1), body):
+                async for _ in rows(self.client.lock("a", lease=1, auto_extend=False), body):
                     await asyncio.sleep(2)
                     steps.append("finished")
 
@@ -298,11 +298,11 @@ class Blocks(SimulatedTest):
                 await block(lock, lambda _: asyncio.sleep(0))
                 raise
 
-        await self.check_loss(block(self.client.lock("a", lease=1), body))
+        await self.check_loss(block(self.client.lock("a", lease=1, auto_extend=False), body))
 
     async def test_closing_a_generator_logs_the_loss_and_keeps_the_consumers_error(self):
         with self.assertLogs("holdfast", "WARNING") as logged, self.assertRaises(KeyError):
-            async with contextlib.aclosing(rows(self.client.lock("a", lease=1), self.wait)) as source:
+            async with contextlib.aclosing(rows(self.client.lock("a", lease=1, auto_extend=False), self.wait)) as source:
                 await anext(source)
                 await asyncio.sleep(2)
                 raise KeyError
@@ -310,7 +310,7 @@ class Blocks(SimulatedTest):
 
     async def test_a_generator_releases_no_later_grant_of_its_lock(self):
         for run in lambda step: step, asyncio.ensure_future:
-            lock = self.client.lock("a", lease=1)
+            lock = self.client.lock("a", lease=1, auto_extend=False)
             source = rows(lock, self.wait)
             await run(anext(source))
             await asyncio.sleep(2)
@@ -321,7 +321,7 @@ class Blocks(SimulatedTest):
                 self.assertTrue(lock.held)
 
     async def test_a_wrapper_owns_its_grant_again_after_nested_blocks(self):
-        lock = self.client.lock("a", lease=1, cancel_on_loss=False)
+        lock = self.client.lock("a", lease=1, auto_extend=False, cancel_on_loss=False)
 
         async def acquire():
             await lock.acquire()

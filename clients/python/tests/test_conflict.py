@@ -13,7 +13,7 @@ from holdfast import _errors
 from nodes import Node
 from simulated import NOWHERE, SimulatedNode, SimulatedTest, WatchedTest
 
-SHARED, TICKET = {"shared": True}, {"ticket": b"t" * 16}
+SHARED, TICKET = {"shared": True}, {"ticket": b"t" * 16, "lease": 30}
 
 # The options of the first grant, whose token is 5; the options, key and token of the second; whether the first is lost.
 CASES: list[tuple[dict[str, Any], dict[str, Any], str, int, bool]] = [
@@ -74,7 +74,7 @@ class Conflict(WatchedTest):
         for reason in "XF":
             with self.subTest(reason=reason):
                 node, later, _ = await self.grant_again(**TICKET)
-                again = self.client.lock("jobs", ticket=TICKET["ticket"])
+                again = self.client.lock("jobs", ticket=TICKET["ticket"], lease=30)
                 asyncio.get_running_loop().call_later(0.01, node.links[0].push_loss, 9, reason)
                 await again.acquire()
                 self.assertEqual((again.held, again.remaining), (False, 0))
@@ -85,7 +85,7 @@ class Conflict(WatchedTest):
     async def test_every_postponed_acquire_learns_of_its_waiters_once(self) -> None:
         told: list[holdfast.AsyncLock] = []
         node, later, _ = await self.grant_again(**TICKET, on_contended=told.append)
-        again = self.client.lock("jobs", ticket=TICKET["ticket"], on_contended=told.append)
+        again = self.client.lock("jobs", ticket=TICKET["ticket"], lease=30, on_contended=told.append)
         asyncio.get_running_loop().call_later(0.01, node.links[0].push_waiters, 9, 2)
         await again.acquire()
         await asyncio.sleep(0.2)

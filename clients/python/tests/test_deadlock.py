@@ -175,4 +175,4 @@ class Deadlock(NodeTest, unittest.IsolatedAsyncioTestCase):
     async def test_the_holders_ticket_finds_its_grant(self) -> None:
         ticket = secrets.token_bytes(16)
         async with self.held_by_a_task(self.client.lock(self.key, ticket=ticket)):
-            self.assertTrue(self.other.lock(self.key, ticket=ticket).acquire())
+            self.assertTrue(self.other.lock(self.key, ticket=ticket, lease=LEASE).acquire())

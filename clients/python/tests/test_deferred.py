@@ -118,7 +118,8 @@ class Bodies(NodeTest, unittest.IsolatedAsyncioTestCase):
                     if ending == "refused":
                         stack.enter_context(self.threads.lock(self.key))
                     short = ending == "expired"
-                    guard = client.lock(self.key, wait=0 if ending == "refused" else 30, lease=0.1 if short else 30)
+                    wait = 0 if ending == "refused" else 30
+                    guard = client.lock(self.key, wait=wait, lease=0.1 if short else 30, auto_extend=False)
                     argument = Argument()
                     reference = weakref.ref(argument)
                     with contextlib.suppress(KeyError, holdfast.HoldfastError):

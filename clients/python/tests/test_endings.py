@@ -43,7 +43,7 @@ class Endings(SimulatedTest):
             with self.subTest(event):
                 client, node = await self.connect()
                 lost: list[holdfast.AsyncLock] = []
-                locks = [client.lock("jobs", ticket=TICKET, on_lost=lost.append) for _ in range(2)]
+                locks = [client.lock("jobs", ticket=TICKET, lease=30, on_lost=lost.append) for _ in range(2)]
                 for lock in locks:
                     await lock.acquire()
                 if event == "push":
@@ -59,8 +59,8 @@ class Endings(SimulatedTest):
 
     async def test_every_handle_of_a_grant_follows_its_connection(self) -> None:
         client, node = await self.connect()
-        await client.lock("jobs", ticket=TICKET, on_contended=lambda _: None).acquire()
-        await client.lock("jobs", ticket=TICKET, on_contended=lambda _: None).acquire()
+        await client.lock("jobs", ticket=TICKET, lease=30, on_contended=lambda _: None).acquire()
+        await client.lock("jobs", ticket=TICKET, lease=30, on_contended=lambda _: None).acquire()
         node.cut_all()
         await asyncio.sleep(10)
         self.assertEqual(len(node.requests("A")), 4)

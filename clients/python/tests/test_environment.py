@@ -35,12 +35,13 @@ class Environment(unittest.TestCase):
         (self.folder / name).write_bytes(content)
         return self.folder / name
 
-    def test_a_fallback_to_localhost_warns(self) -> None:
-        for name, value in ("ADDRS", ""), ("SERVERS", "n1"), ("ENDPOINTS", "n1"), ("URL", f"http://me:{SECRET}@n1"):
-            with self.assertLogs("holdfast", "WARNING") as logged:
-                config({}, **{name: value})
-            self.assertIn(f"HOLDFAST_{name} is ", logged.output[0])
-            self.assertNotIn(SECRET, logged.output[0])
+    def test_a_fallback_to_localhost_is_refused(self) -> None:
+        empty = ("ADDRS", ""), ("ADDRS", " "), ("ADDR", "")
+        for name, value in *empty, ("SERVERS", "n1"), ("ENDPOINTS", "n1"), ("URL", f"http://me:{SECRET}@n1"):
+            for make in holdfast.Client.from_env, holdfast.Client, holdfast.AsyncClient:
+                with environment(**{name: value}), self.assertRaisesRegex(ValueError, f"HOLDFAST_{name} is ") as caught:
+                    make()
+                self.assertNotIn(SECRET, str(caught.exception))
         with self.assertNoLogs("holdfast"):
             config()
             config(NATIVE_ADDR=":7620")
@@ -60,14 +61,24 @@ class Environment(unittest.TestCase):
             self.assertEqual(holdfast.Client(f"{SECRET}@n1:7620,n2")._config.addresses, ("n2:7620",))
         self.assertNotIn(SECRET, str(logged.output))
 
-    def test_the_constructor_ignores_it(self) -> None:
+    def test_the_constructor_ignores_it_if_it_gets_addresses(self) -> None:
         with environment(ADDRS="n1", AUTH_TOKEN=SECRET, TLS="true"):
-            for found in holdfast.Client()._config, holdfast.AsyncClient()._config:
-                self.assertEqual((found.addresses, found.auth_token, found.tls), (("127.0.0.1:7620",), "", None))
+            for found in holdfast.Client("n2")._config, holdfast.AsyncClient("n2")._config:
+                self.assertEqual((found.addresses, found.auth_token, found.tls), (("n2:7620",), "", None))
+            self.assertRaises(ValueError, holdfast.Client, [])
+            self.assertRaises(TypeError, holdfast.Client, None)
+
+    def test_the_constructor_reads_it_without_addresses(self) -> None:
+        for make in holdfast.Client, holdfast.AsyncClient:
+            with environment(ADDRS="n1", AUTH_TOKEN=SECRET, TLS="true"):
+                found, overridden = make()._config, make(auth_token="", tls=False)._config
+            self.assertEqual((found.addresses, found.auth_token, bool(found.tls)), (("n1:7620",), SECRET, True))
+            self.assertEqual((overridden.addresses, overridden.auth_token, overridden.tls), (("n1:7620",), "", None))
+            with environment():
+                self.assertEqual(make()._config.addresses, ("127.0.0.1:7620",))
 
     def test_addresses(self) -> None:
         for text, addresses in {
-            " ": "127.0.0.1:7620",
             "\ufeffn1:1, n2\tn3,,\r\n": "n1:1 n2:7620 n3:7620",
             "7000 :7001 tcp://n1 n1:7620": "127.0.0.1:7000 127.0.0.1:7001 n1:7620",
             "::1,[::2],[::3]:1": "[::1]:7620 [::2]:7620 [::3]:1",

@@ -257,7 +257,7 @@ class Failover(SimulatedTest):
 
     async def test_balancer_that_notices_within_a_third_of_the_lease(self) -> None:
         routes = {"to the active": (["n1"], ["n2"]), "round robin": (["n1", "n3", "n2"], ["n3", "n2"])}
-        for (crash, lease), name in itertools.product([(True, 0.3), (True, 3), (False, 3), (False, 12)], routes):
+        for (crash, lease), name in itertools.product([(True, 0.36), (True, 3), (False, 3), (False, 12)], routes):
             with self.subTest(name, crash=crash, lease=lease):
                 before, after = (itertools.cycle(targets) for targets in routes[name])
                 noticed = float("inf")

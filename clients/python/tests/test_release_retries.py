@@ -141,9 +141,9 @@ class Cancel(WatchedTest):
         self.assertEqual(node.released, [1, 1])
 
     async def test_late_grant_is_left_to_the_handle_that_is_releasing_it(self) -> None:
-        node = await self.hold(ticket=TICKET)
+        node = await self.hold(ticket=TICKET, lease=30)
         node.intercept("A")
-        await self.give_up(self.client.lock("jobs", ticket=TICKET).acquire())
+        await self.give_up(self.client.lock("jobs", ticket=TICKET, lease=30).acquire())
         node.delay("R", 0.5)
         asyncio.get_running_loop().call_later(0.1, node.answer, node.requests("A")[1])
         await self.lock.release()

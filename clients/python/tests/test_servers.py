@@ -57,7 +57,7 @@ class Servers(NodeTest):
         self.assertEqual({order["inherited"] for order in orders}, {False})
         held = {lock["key"] for lock in self.node.ask("/v1/locks")["items"]}
         self.assertLessEqual({order["startup"] for order in orders}, held)
-        self.assertEqual("--py-call-uwsgi-fork-hooks" in log.read_text(), warns)
+        self.assertEqual("pass --lazy-apps" in log.read_text(), warns)
 
     def gunicorn(self, options: str) -> None:
         for preload in "", "--preload":

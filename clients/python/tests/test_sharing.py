@@ -181,7 +181,7 @@ class Threads(SharingTest):
             with self.client.lock("j", wait=0):
                 pass
             self.other.submit(when_queued, press)
-            self.assertRaises(KeyboardInterrupt, lock.acquire)
+            self.assertRaises(KeyboardInterrupt, lock.acquire, 600)
             with self.client.lock("j", wait=0):
                 pass
 

@@ -128,13 +128,13 @@ class Endings(SyncTest):
             self.node.await_lock(self.key, waiters_total=1)
             press()
 
-        with self.client.lock(self.key):
-            thread = threading.Thread(target=interrupt)
-            thread.start()
-            with self.assertRaises(KeyboardInterrupt):
-                self.client.lock(self.key).acquire()
-            thread.join()
-            self.node.await_lock(self.key, waiters_total=0)
+        self.client.lock(self.key).acquire()
+        thread = threading.Thread(target=interrupt)
+        thread.start()
+        with self.assertRaises(KeyboardInterrupt):
+            self.client.lock(self.key).acquire()
+        thread.join()
+        self.node.await_lock(self.key, waiters_total=0)
 
     def test_close(self) -> None:
         threads = threading.active_count()

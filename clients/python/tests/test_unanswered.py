@@ -53,7 +53,7 @@ class Withdrawals(WatchedTest):
         endings = "granted", "taken", "removed", "mismatch", "limit"
         for beginning, ending, wait, ticket in itertools.product(BEGINNINGS, endings, (0, 30, None), (None, TICKET)):
             with self.subTest(beginning=beginning, ending=ending, wait=wait, ticket=ticket):
-                node = await self.watch(wait=wait, ticket=ticket)
+                node = await self.watch(wait=wait, ticket=ticket, lease=30)
                 script(node, *beginning, ending)
                 with contextlib.suppress(holdfast.NotAcquiredError, holdfast.ServerError):
                     await self.lock.acquire()
@@ -67,7 +67,7 @@ class Withdrawals(WatchedTest):
         endings = {"granted": False, "removed": False, "dropped": True, "redirected": True, "replaced": True, "unavailable": True}
         for beginning, ending, wait, ticket in itertools.product(BEGINNINGS, endings, (0, None), (None, TICKET)):
             with self.subTest(beginning=beginning, ending=ending, wait=wait, ticket=ticket):
-                node = await self.watch(wait=wait, ticket=ticket)
+                node = await self.watch(wait=wait, ticket=ticket, lease=30)
                 script(node, *beginning, "pending")
                 call = asyncio.create_task(self.lock.acquire())
                 await asyncio.sleep(0.8)

@@ -7,7 +7,7 @@ import holdfast
 client = holdfast.Client.from_env()
 
 
-@client.lock("reports/daily", wait=10, auto_extend=True)
+@client.lock("reports/daily", wait=10)
 def report(write: Callable[[], object]) -> object:
     return write()
 
