@@ -43,7 +43,7 @@ func TestAcquireRemovedByAnOperator(t *testing.T) {
 	const removed = `acquire "jobs": not acquired: an operator removed it from the queue`
 	for want, opts := range map[string][]AcquireOption{
 		removed:                                {WithWait(20 * time.Second)},
-		removed + ", or its ticket was reused": {WithTicket([16]byte{1})},
+		removed + ", or its ticket was reused": {WithTicket([16]byte{1}), WithoutAutoExtend()},
 	} {
 		inBubble(t, 1, func(h *harness) {
 			h.dial()

@@ -28,6 +28,11 @@ func (c *Client) AcquireAll(ctx context.Context, keys []string, opts ...AcquireO
 	if err := checkDistinct(keys); err != nil {
 		return nil, err
 	}
+	for _, key := range keys {
+		if c.waitsForItself(ctx, key, &s.spec) {
+			return nil, newOpError("acquire", key, "", errWaitsForItself)
+		}
+	}
 	locks, err := s.run()
 	if err != nil {
 		c.awaitRollback(keys)

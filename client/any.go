@@ -34,6 +34,9 @@ func (c *Client) AcquireAny(ctx context.Context, keys []string, opts ...AcquireO
 	if err := s.applyOptions(opts); err != nil {
 		return nil, err
 	}
+	if !slices.ContainsFunc(keys, func(key string) bool { return !c.waitsForItself(ctx, key, &s.spec) }) {
+		return nil, newOpError("acquire", keys[0], "", errWaitsForItself)
+	}
 	rand.Shuffle(len(s.keys), func(i, j int) { s.keys[i], s.keys[j] = s.keys[j], s.keys[i] })
 	l, err := s.run()
 	if err != nil {

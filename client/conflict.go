@@ -98,7 +98,7 @@ func (a *acquisition) awaitNotices(conflicts []*Lock, l *Lock, res *result) erro
 		return nil
 	}
 	defer c.interruptedCallers.Done()
-	validFor := l.lease.Until().sub(res.notBefore)
+	validFor := l.lease.LostAt().sub(res.notBefore)
 	if l.flags&wire.FlagBound != 0 {
 		validFor = min(validFor, res.conn.welcome.bindingWindow)
 	}

@@ -67,9 +67,9 @@ func TestGrantEndsTheLocksThatItExcludes(t *testing.T) {
 			inBubble(t, 1, func(h *harness) {
 				h.dial()
 				h.grantWith(5, 0)
-				first := h.acquire("jobs", c.first)
+				first := h.acquire("jobs", c.first, WithoutAutoExtend())
 				h.grantWith(c.token, 0)
-				second := h.acquire(c.key, c.second)
+				second := h.acquire(c.key, c.second, WithoutAutoExtend())
 				if isDisplaced(first) != c.lost || second.Err() != nil {
 					h.Errorf("the first lock: %v; the second: %v", first.Err(), second.Err())
 				}
@@ -238,7 +238,7 @@ func TestEveryPostponedAcquireLearnsOfItsLoss(t *testing.T) {
 			inBubble(t, 1, func(h *harness) {
 				h.holdForgottenLock(WithObserver(observer))
 				ticket := WithTicket([16]byte{1})
-				waiting := []chan acquireOutcome{h.startAcquire(h.Context(), "jobs", ticket), h.startAcquire(h.Context(), "jobs", ticket)}
+				waiting := []chan acquireOutcome{h.startAcquire(h.Context(), "jobs", ticket, WithoutAutoExtend()), h.startAcquire(h.Context(), "jobs", ticket, WithoutAutoExtend())}
 				time.Sleep(20 * time.Millisecond)
 				h.nodes[0].Conns()[0].WriteRaw(wire.AppendReply(nil, &wire.Reply{Op: wire.OpLost, Key: []byte("jobs"), Token: 9, Reason: pushed}))
 				for _, outcome := range waiting {
@@ -258,7 +258,7 @@ func TestEveryPostponedAcquireLearnsOfWaitersOnce(t *testing.T) {
 				var told [2]atomic.Int64
 				for i := range told {
 					count := WithContended(func(_ *Lock, waiters int) { told[i].Add(int64(waiters)) })
-					h.startAcquire(h.Context(), "jobs", WithTicket([16]byte{1}), count)
+					h.startAcquire(h.Context(), "jobs", WithTicket([16]byte{1}), WithoutAutoExtend(), count)
 				}
 				time.Sleep(20 * time.Millisecond)
 				for token, waiters := range map[uint64]uint32{9: 2, 10: 7} {
@@ -279,7 +279,7 @@ func TestLossThatOvertakesItsGrantReachesEveryPostponedAcquire(t *testing.T) {
 		h.holdForgottenLock()
 		h.grantWith(9, 20*time.Millisecond)
 		ticket := WithTicket([16]byte{1})
-		waiting := []chan acquireOutcome{h.startAcquire(h.Context(), "jobs", ticket), h.startAcquire(h.Context(), "jobs", ticket)}
+		waiting := []chan acquireOutcome{h.startAcquire(h.Context(), "jobs", ticket, WithoutAutoExtend()), h.startAcquire(h.Context(), "jobs", ticket, WithoutAutoExtend())}
 		h.nodes[0].Conns()[0].WriteRaw(wire.AppendReply(nil, &wire.Reply{Op: wire.OpLost, Key: []byte("jobs"), Token: 9, Reason: wire.ReasonForced}))
 		for _, outcome := range waiting {
 			h.checkLost((<-outcome).lock, LostForced)

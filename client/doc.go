@@ -4,7 +4,7 @@
 //	…
 //	return c.Do(ctx, "reports/daily", func(ctx context.Context, lock *client.Lock) error {
 //		return writeReport(ctx, lock.Token())
-//	}, client.WithLease(30*time.Second), client.WithAutoExtend())
+//	})
 //
 // [Client.Do] is for work that must run. For a request or a scheduled job, [Client.TryDo]
 // also says whether the work has run.
@@ -36,10 +36,9 @@
 //
 // # Leases
 //
-// Keep the default lease of 30 s and pass [WithAutoExtend], so that the work may take
-// longer. A process that hangs then keeps its lock, so limit that with [WithMaxHold].
-// [Client.TryDo] and [Client.Lead] extend by default. Without extension, choose a lease
-// longer than the work can take, or call [Lock.Extend].
+// A lock is extended until it is released, so the work may take longer than the lease. The
+// exception is an acquire that names a lease with [WithLease]: it keeps exactly that, unless it has
+// [WithAutoExtend]. A process that hangs keeps an extended lock, so limit that with [WithMaxHold].
 //
 // [WithContended] tells a holder that others wait.
 //

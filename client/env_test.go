@@ -3,13 +3,15 @@ package client
 import (
 	"context"
 	"crypto/tls"
-	"log/slog"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"holdfast/internal/test/fakeserver"
 )
 
 // configFromEnv returns the configuration that NewFromEnv builds from exactly these variables.
@@ -24,7 +26,6 @@ func configFromEnv(t *testing.T, env []string, opts ...Option) (*config, error) 
 		name, value, _ := strings.Cut(entry, "=")
 		t.Setenv("HOLDFAST_"+name, value)
 	}
-	// A dial that failed before Close would add a warning to the log that the caller checks.
 	c, err := NewFromEnv(append(opts, WithDialer(func(ctx context.Context, _, _ string) (net.Conn, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -62,8 +63,8 @@ func TestNewFromEnv(t *testing.T) {
 		got, err := configFromEnv(t, want.env, want.opts...)
 		if err != nil {
 			t.Errorf("%q: %v", want.env, err)
-		} else if !slices.Equal(got.addrs, want.addrs) || got.authToken() != want.auth || (got.tls != nil) != want.tls {
-			t.Errorf("%q: addresses %q, token %q, TLS %v", want.env, got.addrs, got.authToken(), got.tls != nil)
+		} else if !slices.Equal(got.addrs, want.addrs) || got.authToken() != want.auth || (got.tls.Config != nil) != want.tls {
+			t.Errorf("%q: addresses %q, token %q, TLS %v", want.env, got.addrs, got.authToken(), got.tls.Config != nil)
 		}
 	}
 }
@@ -81,18 +82,34 @@ func TestNewFromEnvNamesTheBadVariable(t *testing.T) {
 	}
 }
 
-func TestNewFromEnvWarnsOfAFallbackToLocalhost(t *testing.T) {
+func TestNewFromEnvRefusesAFallbackToLocalhost(t *testing.T) {
 	for env, want := range map[string]string{
-		"ADDRS=": "HOLDFAST_ADDRS is set but empty", "SERVERS=n1": "HOLDFAST_SERVERS is ignored",
-		"URL=n1 ADDRS=n2": "", "NATIVE_ADDR=:7620": "", "": "",
+		"ADDRS=": "HOLDFAST_ADDRS is set but empty", "SERVERS=s3cret": "HOLDFAST_SERVERS is set, but", "URL=s3cret": "HOLDFAST_URL is set, but",
+		"URL=n1 ADDRS=n2": "<nil>", "NATIVE_ADDR=:7620": "<nil>", "URL=": "<nil>", "": "<nil>",
 	} {
-		t.Run(env, func(t *testing.T) {
-			var logged strings.Builder
-			_, err := configFromEnv(t, strings.Fields(env), WithLogger(slog.New(slog.NewTextHandler(&logged, nil))))
-			if got := logged.String(); err != nil || !strings.Contains(got, want) || (got == "") != (want == "") {
-				t.Errorf("error %v, logged %q", err, got)
-			}
-		})
+		_, err := configFromEnv(t, strings.Fields(env))
+		if got := fmt.Sprint(err); !strings.Contains(got, want) || strings.Contains(got, "s3cret") {
+			t.Errorf("%s: %v", env, err)
+		}
+	}
+}
+
+func TestNewWithoutAddressesReadsTheEnvironment(t *testing.T) {
+	t.Setenv("HOLDFAST_ADDRS", "127.0.0.1:1")
+	t.Setenv("HOLDFAST_AUTH_TOKEN", "secret")
+	for given, want := range map[string]string{"": "127.0.0.1:1 secret", "127.0.0.1:2": "127.0.0.1:2 "} {
+		c, err := New(strings.Fields(given), WithDialer(fakeserver.NewNetwork().Dial))
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Close()
+		if got := c.cfg.addrs[0] + " " + c.cfg.authToken(); got != want {
+			t.Errorf("New(%q) has %q, want %q", given, got, want)
+		}
+	}
+	os.Unsetenv("HOLDFAST_ADDRS")
+	if _, err := New(nil); err == nil {
+		t.Error("an empty list leads to localhost")
 	}
 }
 
@@ -100,24 +117,11 @@ func TestLoginInAnAddressIsNotQuoted(t *testing.T) {
 	for _, addr := range []string{"me:s3cret@n1:7620", "s3cret@n1:7620", "n2:7620,me:s3cret@n1:7620", "http://me:s3cret,s3cret@n1"} {
 		_, fromEnv := configFromEnv(t, []string{"ADDRS=" + addr})
 		cfg := defaultConfig()
-		cfg.addrs = strings.Split(addr, ",")
+		cfg.addrs = append(strings.Split(addr, ","), "n3:7620")
 		for _, err := range []error{fromEnv, cfg.validate()} {
 			if err == nil || strings.Contains(err.Error(), "s3cret") {
 				t.Errorf("%s: %v", addr, err)
 			}
 		}
-	}
-}
-
-// Released versions accepted such a list, and never connected to the entry with the login.
-func TestLoginBesideGoodAddressesIsLeftOut(t *testing.T) {
-	var logged strings.Builder
-	cfg := defaultConfig()
-	cfg.addrs, cfg.log = []string{"s3cret@n1:7620", "n2:7620"}, slog.New(slog.NewTextHandler(&logged, nil))
-	if err := cfg.validate(); err != nil {
-		t.Fatal(err)
-	}
-	if !slices.Equal(cfg.addrs, []string{"n2:7620"}) || !strings.Contains(logged.String(), "login") || strings.Contains(logged.String(), "s3cret") {
-		t.Errorf("addresses %q, log %q", cfg.addrs, &logged)
 	}
 }

@@ -317,7 +317,7 @@ func ExampleWithTicket() {
 	runExample(func(ctx context.Context, addr string, c *client.Client) error {
 		var ticket [16]byte // stored with the job
 		rand.Read(ticket[:])
-		before, err := c.Acquire(ctx, "import", client.WithTicket(ticket))
+		before, err := c.Acquire(ctx, "import", client.WithTicket(ticket), client.WithLease(time.Minute))
 		if err != nil {
 			return err
 		}
@@ -327,7 +327,7 @@ func ExampleWithTicket() {
 			return err
 		}
 		defer other.Close()
-		after, err := other.Acquire(ctx, "import", client.WithTicket(ticket))
+		after, err := other.Acquire(ctx, "import", client.WithTicket(ticket), client.WithLease(time.Minute))
 		if err != nil {
 			return err
 		}

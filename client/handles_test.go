@@ -27,7 +27,7 @@ func TestEveryHandleIsNotifiedOfWaiters(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
 		h.dial()
 		var notified atomic.Int32
-		opts := []AcquireOption{WithTicket([16]byte{1}), WithContended(func(*Lock, int) { notified.Add(1) })}
+		opts := []AcquireOption{WithTicket([16]byte{1}), WithoutAutoExtend(), WithContended(func(*Lock, int) { notified.Add(1) })}
 		h.acquire("jobs", opts...)
 		token := h.acquire("jobs", opts...).Token()
 		h.nodes[0].Conns()[0].Send(wire.Reply{Op: wire.OpContended, Key: []byte("jobs"), Token: token, Waiters: 1})

@@ -152,7 +152,7 @@ func TestLossIsReportedOnce(t *testing.T) {
 		reason   Reason
 		releases int
 	}{
-		"expiry": {nil, func(*harness, *Lock) {}, LostExpired, 0},
+		"expiry": {[]AcquireOption{WithoutAutoExtend()}, func(*harness, *Lock) {}, LostExpired, 0},
 		"expiry before the maximum hold": {
 			[]AcquireOption{WithAutoExtend(), WithMaxHold(time.Hour)},
 			func(h *harness, _ *Lock) { h.ignoreRequests(wire.OpExtend) }, LostExpired, 0,

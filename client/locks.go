@@ -58,9 +58,13 @@ func (ls Locks) batchLen() int {
 // releaseInBackground ends the locks and releases them without waiting.
 func (ls Locks) releaseInBackground() {
 	for _, l := range ls {
-		if l != nil && l.end(&releasedErr) {
+		switch {
+		case l == nil:
+		case l.end(&releasedErr):
 			l.emitReleased()
 			l.releaseLater()
+		default:
+			l.releaseExpired(l.Err())
 		}
 	}
 }

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -182,27 +181,5 @@ func TestEachUnavailableTryIsAnEvent(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-func TestOnlyAnExpiryWithoutAutoExtendGetsTheAdvice(t *testing.T) {
-	for _, options := range [][]AcquireOption{nil, {WithAutoExtend()}} {
-		for _, reason := range []Reason{LostExpired, LostForced} {
-			inBubble(t, 1, func(h *harness) {
-				h.ignoreRequests(wire.OpExtend)
-				err := h.dial().Do(h.Context(), "jobs", func(ctx context.Context, l *Lock) error {
-					if reason == LostForced {
-						h.table().End(l.Token(), "forced")
-					}
-					<-ctx.Done()
-					return nil
-				}, options...)
-				lost, ok := errors.AsType[*LostError](err)
-				advised := strings.Contains(fmt.Sprint(err), "use WithAutoExtend")
-				if !ok || lost.Reason != reason || advised != (options == nil && reason == LostExpired) {
-					h.Errorf("%v, with %d options: %v", reason, len(options), err)
-				}
-			})
-		}
 	}
 }

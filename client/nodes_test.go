@@ -206,7 +206,7 @@ func TestFollowConfiguredDialsNoListedNode(t *testing.T) {
 // failed node for a third of the lease.
 func TestLeaseSurvivesBehindBalancer(t *testing.T) {
 	leases := map[string][]time.Duration{
-		"crash":   {300 * time.Millisecond, time.Second, 3 * time.Second, 9 * time.Second},
+		"crash":   {450 * time.Millisecond, time.Second, 3 * time.Second, 9 * time.Second},
 		"silence": {3 * time.Second, 6 * time.Second, 12 * time.Second, 30 * time.Second},
 	}
 	routes := map[string][2][]string{ // before and after the balancer has noticed

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"holdfast/internal/base/parse"
+	"holdfast/internal/clientside/connenv"
 	"holdfast/internal/clientside/resolve"
 	"holdfast/wire"
 )
@@ -48,7 +49,8 @@ type config struct {
 
 	owner     string        // ≤ wire.MaxOwnerBytes
 	authToken func() string // its result is never logged
-	tls       *tls.Config
+	tls       connenv.TLS
+	tlsOff    string // how the user would turn TLS off
 	dial      Dialer
 	lookup    func(ctx context.Context, network, host string) ([]netip.Addr, error) // nil: dial resolves names
 	follow    Follow
@@ -61,6 +63,7 @@ type config struct {
 	patient         bool
 
 	log     *slog.Logger
+	hasLog  bool        // log came from WithLogger
 	observe func(Event) // nil = none
 }
 
@@ -68,6 +71,7 @@ func defaultConfig() config {
 	return config{
 		owner:           defaultOwner(),
 		authToken:       func() string { return "" },
+		tlsOff:          connenv.AllowByOption,
 		dial:            resolve.Dial,
 		lookup:          net.DefaultResolver.LookupNetIP,
 		reconnectEvery:  3 * time.Second,
@@ -118,9 +122,13 @@ func WithAuthToken(token string) Option { return WithAuthTokenFunc(func() string
 // concurrently, and must return quickly.
 func WithAuthTokenFunc(token func() string) Option { return func(c *config) { c.authToken = token } }
 
-// WithTLS enables TLS. An empty ServerName is taken from the address. Default: plain
-// TCP.
-func WithTLS(cfg *tls.Config) Option { return func(c *config) { c.tls = cfg } }
+// WithTLS enables TLS for every address. An empty ServerName is taken from the address. The default,
+// also for nil, is TLS with the system's CAs if there is an auth token and the address is not loopback,
+// and otherwise plain TCP.
+func WithTLS(cfg *tls.Config) Option { return func(c *config) { c.tls = connenv.TLS{Config: cfg} } }
+
+// WithoutTLS selects plain TCP for every address, and so sends the auth token in clear text.
+func WithoutTLS() Option { return func(c *config) { c.tls = connenv.TLS{Off: true} } }
 
 // WithDialer replaces how connections are opened, before TLS. The dialer must honour
 // its context. It also resolves names, so the client no longer connects to each
@@ -150,9 +158,19 @@ func WithPing(every, timeout time.Duration) Option {
 	return func(c *config) { c.pingEvery, c.pingTimeout = every, timeout }
 }
 
-// WithLogger logs connections, changes of the active node, lost locks and the failed releases of TryDo.
-// Default: nothing is logged.
-func WithLogger(log *slog.Logger) Option { return func(c *config) { c.log = log } }
+// WithLogger logs connections, changes of the active node, lost locks and failed releases.
+// By default only the last two are logged, to slog.Default.
+func WithLogger(log *slog.Logger) Option {
+	return func(c *config) { c.log, c.hasLog = log, log != nil }
+}
+
+// logOrDefault returns the logger for what must be reported even without WithLogger.
+func (c *config) logOrDefault() *slog.Logger {
+	if c.hasLog {
+		return c.log
+	}
+	return slog.Default()
+}
 
 // WithObserver calls observe for every change of state; see Event. It is called from the client's
 // goroutines and from those of its callers, sometimes concurrently. It must return quickly, and
@@ -171,7 +189,8 @@ func WithPatience() Option { return func(c *config) { c.patient = true } }
 func (c *config) validate() error {
 	problems := c.addressProblems()
 	if c.lookup != nil && slices.ContainsFunc(c.addrs, hasLogin) { // a dialer may have its own syntax
-		problems = c.dropLogins(len(problems) == 0)
+		// In place of the other problems, which would quote the login.
+		problems = []error{fmt.Errorf("an address %w: write it as host:port, and use WithAuthToken", parse.ErrLogin)}
 	}
 	bad := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
 
@@ -213,25 +232,9 @@ const maxDuration = 24 * time.Hour
 
 func hasLogin(addr string) bool { return strings.Contains(addr, "@") }
 
-// dropLogins leaves out the addresses that have a login, which can never connect. It refuses a list
-// that is malformed or has no other address. Its messages quote no address.
-func (c *config) dropLogins(wellFormed bool) []error {
-	err := fmt.Errorf("an address %w: write it as host:port, and use WithAuthToken", parse.ErrLogin)
-	c.addrs = slices.DeleteFunc(c.addrs, hasLogin)
-	if !wellFormed || len(c.addrs) == 0 {
-		return []error{err}
-	}
-	log := c.log
-	if log == nil || log.Handler() == slog.DiscardHandler {
-		log = slog.Default()
-	}
-	log.Warn("holdfast client: ignoring an address", "err", err)
-	return nil
-}
-
 func (c *config) addressProblems() (problems []error) {
 	if len(c.addrs) == 0 || len(c.addrs) > maxAddrs {
-		problems = append(problems, fmt.Errorf("addresses: %d; must be 1 to %d (NewFromEnv reads them from HOLDFAST_ADDRS)", len(c.addrs), maxAddrs))
+		problems = append(problems, fmt.Errorf("addresses: %d; must be 1 to %d, unless HOLDFAST_ADDRS lists them", len(c.addrs), maxAddrs))
 	}
 	seen := make(map[string]bool)
 	for _, addr := range c.addrs {

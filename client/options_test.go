@@ -88,7 +88,9 @@ func TestAcquireRejectsInvalidArguments(t *testing.T) {
 			{"k", []AcquireOption{WithSlots(0)}, "WithSlots: 0; must be 1 to 65535"},
 			{"k", []AcquireOption{WithSlots(65536)}, "WithSlots: 65536; must be 1 to 65535"},
 			{"k", []AcquireOption{WithSlots(2), Shared()}, "WithSlots: 2 together with Shared"},
-			{"k", []AcquireOption{WithMaxHold(time.Hour)}, "WithMaxHold: needs WithAutoExtend"},
+			{"k", []AcquireOption{WithLease(time.Minute), WithMaxHold(time.Hour)}, "WithMaxHold: needs WithAutoExtend"},
+			{"k", []AcquireOption{WithoutAutoExtend(), WithMaxHold(time.Hour)}, "WithMaxHold: needs WithAutoExtend"},
+			{"k", []AcquireOption{WithTicket([16]byte{1})}, "WithTicket: needs WithLease"},
 			{"k", []AcquireOption{WithAutoExtend(), WithMaxHold(0)}, "WithMaxHold: 0s; must be more than 0"},
 			{"k", []AcquireOption{WithTicket([16]byte{})}, "WithTicket: all zero"},
 		} {
@@ -123,7 +125,7 @@ func TestAcquireOptionsOnTheWire(t *testing.T) {
 			{[]AcquireOption{WithSlots(65535)}, wire.Request{Slots: 65535}},
 			{[]AcquireOption{BoundToConnection()}, wire.Request{Flags: wire.FlagBound}},
 			{[]AcquireOption{WithAutoExtend(), WithMaxHold(time.Minute)}, wire.Request{}},
-			{[]AcquireOption{WithTicket([16]byte{1})}, wire.Request{Flags: wire.FlagRetry, Ticket: wire.Ticket{1}}},
+			{[]AcquireOption{WithTicket([16]byte{1}), WithoutAutoExtend()}, wire.Request{Flags: wire.FlagRetry, Ticket: wire.Ticket{1}}},
 		} {
 			l := h.acquire("k", c.opts...)
 			all := h.nodes[0].Requests(wire.OpAcquire)

@@ -309,7 +309,7 @@ func TestAcquireOfOwnLockAfterFailover(t *testing.T) {
 		h.nodes[1].SetRole(wire.RoleActive, "", "")
 		h.nodes[0].Demote("n2:7620", "n2")
 		synctest.Wait()
-		again := h.acquire("jobs", ticket)
+		again := h.acquire("jobs", ticket, WithoutAutoExtend())
 		if again.Token() != old.Token() {
 			h.Errorf("token %d, then %d", old.Token(), again.Token())
 		}
@@ -339,7 +339,7 @@ func TestCallersTicketSurvivesItsOwnLateCopy(t *testing.T) {
 				}
 				return try <= 1+replacements
 			})
-			if _, err := h.client.Acquire(h.Context(), "jobs", WithTicket([16]byte{1})); !errors.Is(err, want) {
+			if _, err := h.client.Acquire(h.Context(), "jobs", WithTicket([16]byte{1}), WithoutAutoExtend()); !errors.Is(err, want) {
 				h.Errorf("after %d replacements: %v", replacements, err)
 			}
 		})

@@ -3,9 +3,11 @@ package client
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -25,10 +27,10 @@ func TestEachTLSVariableAloneTurnsVerificationOn(t *testing.T) {
 	for i, env := range [][]string{{"TLS=true"}, {"TLS_CA=" + ca.File}, {"TLS_CERT=" + pair.Cert, "TLS_KEY=" + pair.Key}, {"TLS_SERVER_NAME=locks"}} {
 		for _, off := range []string{"TLS=", "TLS=false"} {
 			cfg, err := configFromEnv(t, append([]string{off}, env...))
-			if err != nil || cfg.tls == nil {
+			if err != nil || cfg.tls.Config == nil {
 				t.Fatalf("%s %q: no TLS, error %v", off, env, err)
 			}
-			got := []bool{cfg.tls.InsecureSkipVerify, cfg.tls.RootCAs != nil, cfg.tls.GetClientCertificate != nil, cfg.tls.ServerName == "locks"}
+			got := []bool{cfg.tls.Config.InsecureSkipVerify, cfg.tls.Config.RootCAs != nil, cfg.tls.Config.GetClientCertificate != nil, cfg.tls.Config.ServerName == "locks"}
 			if want := []bool{false, i == 1, i == 2, i == 3}; !slices.Equal(got, want) {
 				t.Errorf("%s %q: unverified, CA, certificate and name are %v, want %v", off, env, got, want)
 			}
@@ -69,7 +71,7 @@ func TestTLSVerifiesTheNameAtEveryAddress(t *testing.T) {
 			t.Run(where+"/"+c.name, func(t *testing.T) {
 				inBubble(t, 1, func(h *harness) {
 					ca := certstest.New(h, "ca")
-					trusting, err := connenv.TLSFlags{CA: ca.File}.Config(func(string) string { return "" }, connenv.UTF8)
+					trusting, err := connenv.TLSFlags{CA: ca.File}.Read(func(string) string { return "" }, connenv.UTF8)
 					if err != nil {
 						h.Fatal(err)
 					}
@@ -79,7 +81,7 @@ func TestTLSVerifiesTheNameAtEveryAddress(t *testing.T) {
 						if err != nil {
 							h.Fatal(err)
 						}
-						return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: trusting.RootCAs, ServerName: c.serverName, ClientAuth: tls.RequireAnyClientCert}
+						return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: trusting.Config.RootCAs, ServerName: c.serverName, ClientAuth: tls.RequireAnyClientCert}
 					}
 					var configs sync.Map // by address
 					configs.Store(nodeIPAddr(0), configFor("n1", "locks"))
@@ -140,9 +142,9 @@ func TestRenewedCertificateIsUsed(t *testing.T) {
 			h.Fatal(err)
 		}
 		link := &faultyLink{net: h.net, tls: &tls.Config{
-			Certificates: []tls.Certificate{pair}, ClientCAs: cfg.tls.RootCAs, ClientAuth: tls.RequireAndVerifyClientCert,
+			Certificates: []tls.Certificate{pair}, ClientCAs: cfg.tls.Config.RootCAs, ClientAuth: tls.RequireAndVerifyClientCert,
 		}}
-		h.dial(WithDialer(link.dial), WithTLS(cfg.tls), WithPing(time.Hour, time.Second))
+		h.dial(WithDialer(link.dial), WithTLS(cfg.tls.Config), WithPing(time.Hour, time.Second))
 		h.release(h.acquire("before"))
 
 		ca.Issue(h, certstest.Valid, "client")
@@ -150,4 +152,56 @@ func TestRenewedCertificateIsUsed(t *testing.T) {
 		h.nodes[0].CutAll()
 		h.release(h.acquire("after"))
 	})
+}
+
+func TestAuthTokenNeedsTLSBeyondLoopback(t *testing.T) {
+	token := WithAuthToken("s3cret")
+	for _, c := range []struct {
+		addr    string
+		opts    []Option
+		refused bool
+	}{
+		{"n1:7620", []Option{token}, true},
+		{"10.0.0.1:7620", []Option{token, WithTLS(nil)}, true},
+		{"localhost.example:7620", []Option{token}, true},
+		{"n1:7620", nil, false},
+		{"n1:7620", []Option{token, WithoutTLS()}, false},
+		{"LocalHost:7620", []Option{token}, false},
+		{"127.0.0.2:7620", []Option{token}, false},
+		{"[::1]:7620", []Option{token}, false},
+		{"http://n1", []Option{token}, false},
+	} {
+		inBubble(t, 1, func(h *harness) {
+			h.net.Add(c.addr, h.nodes[0])
+			var err error
+			if h.client, err = New([]string{c.addr}, append(c.opts, WithDialer(h.net.Dial))...); err != nil {
+				h.Fatal(err)
+			}
+			err = h.client.Lead(h.Context(), "k", workFor(0)) // even this must not wait for ever
+			hellos := len(h.nodes[0].Requests(wire.OpHello))
+			if c.refused != strings.HasSuffix(fmt.Sprint(err), "pass client.WithoutTLS()") || c.refused != (hellos == 0) {
+				h.Errorf("%s with %d options: %d hellos, %v", c.addr, len(c.opts), hellos, err)
+			}
+		})
+	}
+}
+
+func TestRedirectFromLoopbackSendsNoTokenInClearText(t *testing.T) {
+	for off, refused := range map[string]bool{"": true, "false": false} {
+		t.Setenv("HOLDFAST_ADDRS", "localhost")
+		t.Setenv("HOLDFAST_AUTH_TOKEN", "s3cret")
+		t.Setenv("HOLDFAST_TLS", off)
+		inBubble(t, 2, func(h *harness) {
+			h.net.Add("localhost:7620", h.nodes[1])
+			var err error
+			if h.client, err = NewFromEnv(WithDialer(h.net.Dial)); err != nil {
+				h.Fatal(err)
+			}
+			_, err = h.client.TryAcquire(h.Context(), "k")
+			hellos := len(h.nodes[0].Requests(wire.OpHello))
+			if refused != strings.Contains(fmt.Sprint(err), "set HOLDFAST_TLS=false") || refused != (hellos == 0) {
+				h.Errorf("HOLDFAST_TLS=%s: %d hellos, %v", off, hellos, err)
+			}
+		})
+	}
 }

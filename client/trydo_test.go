@@ -189,7 +189,7 @@ func TestTryDoPassesOnTheErrorOfAnInnerLock(t *testing.T) {
 			return h.tryDo(ctx, Unavailable, "inner", nil)
 		},
 		"lost": func(h *harness, ctx context.Context) error {
-			return h.client.Do(ctx, "inner", workFor(time.Minute))
+			return h.client.Do(ctx, "inner", workFor(time.Minute), WithoutAutoExtend())
 		},
 		"not released": func(h *harness, ctx context.Context) error {
 			h.ignoreRequests(wire.OpRelease)

@@ -74,7 +74,7 @@ func TestTicketIsLookedUpAfterAnEarlierTryWentUnanswered(t *testing.T) {
 					}
 					var options []AcquireOption
 					if variant == "own ticket" {
-						options = append(options, WithTicket(wire.Ticket{1}))
+						options = append(options, WithTicket(wire.Ticket{1}), WithoutAutoExtend())
 					}
 					ctx, cancel := context.WithCancel(h.Context())
 					defer cancel()
@@ -180,7 +180,7 @@ var acquireKinds = map[string]func(context.Context, *Client) bool{
 		return len(locks) == 1 && locks[0] != nil
 	},
 	"own ticket": func(ctx context.Context, c *Client) bool {
-		return succeeded(c.Acquire(ctx, "jobs", WithTicket(wire.Ticket{1})))
+		return succeeded(c.Acquire(ctx, "jobs", WithTicket(wire.Ticket{1}), WithoutAutoExtend()))
 	},
 	"own decline": func(ctx context.Context, c *Client) bool {
 		return succeeded(c.TryAcquireToken(ctx, "jobs", DeclineOnly()))

@@ -26,9 +26,14 @@ func (l *Lock) extensionEnded(x *extension, res *result, sent instant) {
 // publishUntilLocked moves Until and the lock's alarm, unless the lock has ended.
 func (l *Lock) publishUntilLocked() {
 	if l.endErr.Load() == nil {
-		l.until.Store(int64(l.lease.Until()))
+		l.copyLeaseTimes()
 		l.setAlarmLocked(l.lease.DueAt())
 	}
+}
+
+func (l *Lock) copyLeaseTimes() {
+	l.lostAt.Store(int64(l.lease.LostAt()))
+	l.until.Store(int64(l.lease.Until()))
 }
 
 // setAlarmLocked makes the lock's alarm fire no later than at, unless the lock has ended.

@@ -34,8 +34,8 @@ func TestWeights(t *testing.T) {
 		t.Fatal(err)
 	}
 	ticket := client.WithTicket([16]byte{1})
-	expect(take(8, 3, ticket))(0, 3, 4)
-	expect(take(8, 1, ticket))(0, 3, 4)
+	expect(take(8, 3, ticket, client.WithoutAutoExtend()))(0, 3, 4)
+	expect(take(8, 1, ticket, client.WithoutAutoExtend()))(0, 3, 4)
 	if _, err := take(8, 4); !errors.Is(err, client.ErrNotAcquired) {
 		t.Errorf("4 of 3 free slots: %v", err)
 	}

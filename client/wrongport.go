@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"net"
 
+	"holdfast/internal/clientside/connenv"
 	"holdfast/wire"
 )
 
@@ -35,9 +37,12 @@ func explainHelloError(in []byte, err error) error {
 }
 
 // explainTLS replaces the handshake error from a port without TLS by a clearer one.
-func explainTLS(err error) error {
-	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
-		return errors.New("this port does not speak TLS")
+func (c *config) explainTLS(err error) error {
+	switch _, isPlain := errors.AsType[tls.RecordHeaderError](err); {
+	case !isPlain:
+		return err
+	case c.tls.Config == nil:
+		return fmt.Errorf("%w; %s", connenv.ErrClearText, c.tlsOff)
 	}
-	return err
+	return errors.New("this port does not speak TLS")
 }

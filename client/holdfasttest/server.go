@@ -98,7 +98,7 @@ func (s *Server) close() {
 // Client returns a new client for all nodes, which is closed when the test ends. With a server from
 // Start, the caller must close it. It reconnects within milliseconds, unless opts override that.
 func (s *Server) Client(opts ...client.Option) *client.Client {
-	c, err := client.New(s.Addrs(), append([]client.Option{client.WithDialer(s.Dial), client.WithReconnect(20 * time.Millisecond)}, opts...)...)
+	c, err := client.New(s.Addrs(), append([]client.Option{client.WithDialer(s.Dial), client.WithoutTLS(), client.WithReconnect(20 * time.Millisecond)}, opts...)...)
 	if err != nil {
 		s.fail("%v", err)
 	}

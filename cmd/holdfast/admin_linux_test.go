@@ -96,7 +96,7 @@ func TestForceRelease(t *testing.T) {
 	}
 	s.wantFree("job")
 
-	tokens := []string{s.mustRunCLI("acquire", "gpu", "--slots", "3", "--owner", "a"), s.mustRunCLI("acquire", "gpu", "--slots", "3", "--owner", "b")}
+	tokens := []string{s.mustRunCLI("acquire", "gpu", "--lease=30s", "--slots", "3", "--owner", "a"), s.mustRunCLI("acquire", "gpu", "--lease=30s", "--slots", "3", "--owner", "b")}
 	if o := s.runCLI("force-release", "gpu", "--reason", "a test", "--yes"); o.code != exitFailure || !strings.Contains(o.stderr, "2 hold gpu: name one by --token") {
 		t.Errorf("of several: %+v", o)
 	}
@@ -111,7 +111,7 @@ func TestRemoveWaiter(t *testing.T) {
 	h := s.holdLock("job")
 	var waiters []*cliProcess
 	for _, owner := range []string{"first", "second"} {
-		waiters = append(waiters, s.startCLI("", "acquire", "job", "--owner", owner, "--wait", "1h"))
+		waiters = append(waiters, s.startCLI("", "acquire", "job", "--lease=30s", "--owner", owner, "--wait", "1h"))
 		h.awaitWaiter()
 	}
 	remove := func(args ...string) cliResult {

@@ -21,7 +21,7 @@ func startServerWithTokens(t *testing.T, identities ...string) (s *testServer, a
 		name, scopes, _ := strings.Cut(identity, "=")
 		as[identity] = "--auth-token-file=" + writeSecret(t, runCLI(t.Context(), nil, "token", name, "--scope", scopes, "--file", file).stdout)
 	}
-	return startServer(t, "HOLDFAST_TOKENS_FILE="+file, "HOLDFAST_DEFAULT_LEASE=10m"), as
+	return startServer(t, "HOLDFAST_TOKENS_FILE="+file), as
 }
 
 func (o cliResult) want(t *testing.T, code int, stderrPattern string) {
@@ -36,17 +36,17 @@ func TestBlockedCommandNamesTheHolders(t *testing.T) {
 	t.Parallel()
 	s, as := startServerWithTokens(t, "ci=lock,read", "blind=lock")
 	ci, blind := as["ci=lock,read"], as["blind=lock"]
-	s.mustRunCLI(ci, "acquire", "staging", "--owner", "on-call", "--value", "until 15:00\n\x1b[2J")
+	s.mustRunCLI(ci, "acquire", "staging", "--lease=10m", "--owner", "on-call", "--value", "until 15:00\n\x1b[2J")
 	for _, owner := range []string{"r1", "r2", "r3", "r4"} {
-		s.mustRunCLI(ci, "acquire", "data", "--shared", "--owner", owner, "--value", "note")
-		s.mustRunCLI(ci, "acquire", owner)
+		s.mustRunCLI(ci, "acquire", "data", "--lease=10m", "--shared", "--owner", owner, "--value", "note")
+		s.mustRunCLI(ci, "acquire", owner, "--lease=10m")
 	}
 	const held = `held by on-call for \S+ with the value "until 15:00\\n\\x1b\[2J"`
 	for command, want := range map[string]string{
-		"acquire staging --try":                  `^holdfast: "staging" is taken\n  "staging" is ` + held + `\n$`,
+		"acquire staging --lease=10m --try":      `^holdfast: "staging" is taken\n  "staging" is ` + held + `\n$`,
 		"run staging --wait 10ms -- true":        `^holdfast: "staging" was not granted within 10ms\n  "staging" is ` + held + `\n$`,
 		"run a --also-key staging --try -- true": `^holdfast: "staging" is taken\n  "staging" is ` + held + `\n$`,
-		"acquire data --try":                     `is held (by r\d for \S+ with the value "note",? ){3}and by 1 other\n$`,
+		"acquire data --lease=10m --try":         `is held (by r\d for \S+ with the value "note",? ){3}and by 1 other\n$`,
 
 		"run r1 --or-key staging --or-key r2 --or-key r3 --try -- true": `"r2" and 1 more are all taken\n  "r1" .*\n  "staging" is ` + held + `\n  "r2" .*\n$`,
 	} {
@@ -54,7 +54,7 @@ func TestBlockedCommandNamesTheHolders(t *testing.T) {
 		s.startCLI("", strings.Fields(ci+" -q "+command)...).wait().want(t, exitNotAcquired, `^$`)
 		s.startCLI("", strings.Fields(blind+" "+command)...).wait().want(t, exitNotAcquired, `^holdfast: .*(taken|10ms)\n$`)
 	}
-	one, pool := s.startCLI("", ci, "acquire", "staging"), s.startCLI("", ci, "run", "r1", "--or-key", "staging", "--", "true")
+	one, pool := s.startCLI("", ci, "acquire", "staging", "--lease=10m"), s.startCLI("", ci, "run", "r1", "--or-key", "staging", "--", "true")
 	harness.Poll(t, "the messages of the long waits", func() bool {
 		return regexp.MustCompile(`^holdfast: waiting for "staging", `+held).MatchString(one.stderr.String()) &&
 			regexp.MustCompile(`^holdfast: waiting for one of "r1", "staging"\n  "r1" .*\n  "staging" is `+held).MatchString(pool.stderr.String())
@@ -77,7 +77,7 @@ func TestFailedLookupOfTheHolderChangesNothing(t *testing.T) {
 	for _, http := range []string{silent.Addr().String(), harness.ReserveAddr(t), s.nativeAddr} {
 		if !harness.Eventually(func() bool { // a busy machine can delay one attempt
 			began := time.Now()
-			s.runCLI("acquire", "job", "--try", "--addr", s.nativeAddr, "--http", http).want(t, exitNotAcquired, `^holdfast: "job" is taken\n$`)
+			s.runCLI("acquire", "job", "--lease=10m", "--try", "--addr", s.nativeAddr, "--http", http).want(t, exitNotAcquired, `^holdfast: "job" is taken\n$`)
 			return time.Since(began) <= time.Second
 		}) {
 			t.Errorf("a lookup at %s delays the exit by more than a second", http)
@@ -87,9 +87,9 @@ func TestFailedLookupOfTheHolderChangesNothing(t *testing.T) {
 
 func TestReleaseByOwner(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, "HOLDFAST_DEFAULT_LEASE=10m")
+	s := startServer(t)
 	share := func(owner string) string {
-		return s.mustRunCLI("acquire", "k", "--shared", "--owner", owner, "--value", "a note")
+		return s.mustRunCLI("acquire", "k", "--lease=10m", "--shared", "--owner", owner, "--value", "a note")
 	}
 	share("on-call")
 	first, second := share("twin"), share("twin")
@@ -112,9 +112,9 @@ func TestReleaseByOwner(t *testing.T) {
 
 func TestReleaseByOwnerEscapesTheValuesThatItLists(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, "HOLDFAST_DEFAULT_LEASE=10m")
+	s := startServer(t)
 	for range 2 {
-		s.mustRunCLI("acquire", "k", "--shared", "--owner", "twin", "--value", "a\n\x1b[2J")
+		s.mustRunCLI("acquire", "k", "--lease=10m", "--shared", "--owner", "twin", "--value", "a\n\x1b[2J")
 	}
 	s.runCLI("release", "k", "--owner", "twin").want(t, exitFailure, `instead:(\n  \d+, held for \S+ with the value "a\\n\\x1b\[2J"){2}\n$`)
 }
@@ -122,7 +122,7 @@ func TestReleaseByOwnerEscapesTheValuesThatItLists(t *testing.T) {
 func TestReleaseByOwnerStaysWithinTheIdentity(t *testing.T) {
 	t.Parallel()
 	s, as := startServerWithTokens(t, "desk=lock", "desk=read", "ci=lock,read", "admin=operate")
-	s.mustRunCLI(as["desk=lock"], "acquire", "k", "--owner", "on-call")
+	s.mustRunCLI(as["desk=lock"], "acquire", "k", "--lease=10m", "--owner", "on-call")
 	for _, step := range []struct {
 		identity string
 		code     int

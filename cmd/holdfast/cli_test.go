@@ -205,7 +205,6 @@ func TestAddressPrecedence(t *testing.T) {
 	}{
 		"default":              {nil, nil, "127.0.0.1:7620"},
 		"variable":             {[]string{"HOLDFAST_ADDRS=n1,n2"}, nil, "n1:7620 n2:7620"},
-		"empty variable":       {[]string{"HOLDFAST_ADDRS="}, nil, "127.0.0.1:7620"},
 		"flag before variable": {[]string{"HOLDFAST_ADDRS=n1"}, []string{"--addr", "n3"}, "n3:7620"},
 	} {
 		a := cli.NewApp("test", c.env, nil, io.Discard)
@@ -320,7 +319,7 @@ func TestTLS(t *testing.T) {
 				t.Errorf("ping: %+v; want %q", o, c.stderr)
 			}
 			if strings.Contains(c.stderr, "--tls") { // acquire detects the other errors too, but only after a timeout
-				o := runCLI(t.Context(), nil, append([]string{"acquire", "job", "--addr", c.addr}, c.args...)...)
+				o := runCLI(t.Context(), nil, append([]string{"acquire", "job", "--lease=30s", "--addr", c.addr}, c.args...)...)
 				if o.code != exitFailure || !strings.Contains(o.stderr, c.stderr) || strings.Contains(o.stderr, cli.AdviceNoServer) {
 					t.Errorf("acquire: %+v; want %q", o, c.stderr)
 				}
@@ -329,7 +328,7 @@ func TestTLS(t *testing.T) {
 				return
 			}
 			args := append([]string{"--addr", c.addr}, c.args...)
-			token := runCLI(t.Context(), nil, append([]string{"acquire", "job"}, args...)...)
+			token := runCLI(t.Context(), nil, append([]string{"acquire", "job", "--lease=30s"}, args...)...)
 			if o := runCLI(t.Context(), nil, append([]string{"release", "job", strings.TrimSpace(token.stdout)}, args...)...); token.code != 0 || o.code != 0 {
 				t.Errorf("acquire: %+v, release: %+v", token, o)
 			}

@@ -48,8 +48,8 @@ func TestEveryInnerCommandNamesPassCredentials(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "HOLDFAST_AUTH_TOKEN="+jobToken)
 	for _, command := range []string{
-		"run b -- true", "acquire b", "release b 1", "ping", "status", "ls", "show b", "show b --follow", "watch", "member list", "canary",
-		"ls --addr " + s.nativeAddr, "acquire b --http " + s.httpAddr, "acquire b --addr http://" + s.httpAddr,
+		"run b -- true", "acquire b --lease=30s", "release b 1", "ping", "status", "ls", "show b", "show b --follow", "watch", "member list", "canary",
+		"ls --addr " + s.nativeAddr, "acquire b --lease=30s --http " + s.httpAddr, "acquire b --lease=30s --addr http://" + s.httpAddr,
 		"bench --addr " + s.nativeAddr, "redis-proxy --listen 127.0.0.1:0",
 	} {
 		o := s.runInTokenDir("HOLDFAST_AUTH_TOKEN_FILE=token", append([]string{"run", "a", "--", holdfast.Path()}, strings.Fields(command)...)...)

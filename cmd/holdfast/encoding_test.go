@@ -38,7 +38,7 @@ func TestTokenAndHeadersFilesInUTF16(t *testing.T) {
 	s := startServer(t, "HOLDFAST_AUTH_TOKEN="+token)
 	tokenFile := writeUTF16(t, token)
 	s.mustRunCLI("status", "--auth-token-file", tokenFile, "--headers-file", writeUTF16(t, "X-Team: a"))
-	if o := runCLI(t.Context(), []string{"HOLDFAST_AUTH_TOKEN_FILE=" + tokenFile}, "acquire", "job", "--addr", s.nativeAddr); o.code != 0 {
+	if o := runCLI(t.Context(), []string{"HOLDFAST_AUTH_TOKEN_FILE=" + tokenFile}, "acquire", "job", "--lease=30s", "--addr", s.nativeAddr); o.code != 0 {
 		t.Errorf("%+v", o)
 	}
 }

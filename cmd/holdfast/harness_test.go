@@ -116,13 +116,13 @@ func (s *testServer) mustRunCLI(args ...string) string {
 // wantFree fails if the key is held.
 func (s *testServer) wantFree(key string) {
 	s.t.Helper()
-	s.mustRunCLI("release", key, s.mustRunCLI("acquire", key, "--try"))
+	s.mustRunCLI("release", key, s.mustRunCLI("acquire", key, "--lease=30s", "--try"))
 }
 
 // wantHeld fails if the key is free.
 func (s *testServer) wantHeld(key string) {
 	s.t.Helper()
-	if o := s.runCLI("acquire", key, "--try"); o.code != exitNotAcquired {
+	if o := s.runCLI("acquire", key, "--lease=30s", "--try"); o.code != exitNotAcquired {
 		s.t.Fatalf("acquire --try: exit code %d, %s%s; want the key to be held", o.code, o.stdout, o.stderr)
 	}
 }

@@ -45,7 +45,7 @@ func TestFirstGuessesGetAHint(t *testing.T) {
 func TestListIsAnAliasOfLs(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
-	s.mustRunCLI("acquire", "job")
+	s.mustRunCLI("acquire", "job", "--lease=30s")
 	if out := s.mustRunCLI("list", "j"); !strings.Contains(out, "\njob ") {
 		t.Error(out)
 	}
@@ -73,7 +73,7 @@ func TestFormatAndOutputAreInterchangeable(t *testing.T) {
 		}
 	}
 	s := startServer(t)
-	for _, args := range []string{"acquire a -o json", "acquire b --output json", "acquire c --format json", "ls --format json", "ls -o json"} {
+	for _, args := range []string{"acquire a --lease=30s -o json", "acquire b --lease=30s --output json", "acquire c --lease=30s --format json", "ls --format json", "ls -o json"} {
 		if out := s.mustRunCLI(strings.Fields(args)...); !strings.HasPrefix(out, "{") || !json.Valid([]byte(out)) {
 			t.Errorf("%s: %s", args, out)
 		}

@@ -16,7 +16,7 @@ import (
 func TestRunExportsItsSlot(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
-	s.mustRunCLI("acquire", "gpu", "--slots", "4")
+	s.mustRunCLI("acquire", "gpu", "--lease=30s", "--slots", "4")
 	for flags, want := range map[string]string{"gpu --slots 4": "1", "gpu --slots 8 --resize": "1", "gpu --slots 4 --weight 3": "1,2,3", "one --slots 1": "0", "plain": "7", "read --shared": "7"} {
 		args := append(append([]string{"run"}, strings.Fields(flags)...), shellArgs(`echo "${HOLDFAST_SLOT-unset}"`)...)
 		if o := s.startCLI(`HOLDFAST_SLOT=7 exec "$@"`, args...).wantExit(0); o.stdout != want+"\n" {
@@ -24,12 +24,12 @@ func TestRunExportsItsSlot(t *testing.T) {
 		}
 	}
 	for _, c := range [][2]string{{"env", "HOLDFAST_SLOT='1'"}, {"json", `"slot": 2`}} {
-		if out := s.mustRunCLI("acquire", "gpu", "--slots", "4", "--format", c[0]); !strings.Contains(out, c[1]) {
+		if out := s.mustRunCLI("acquire", "gpu", "--lease=30s", "--slots", "4", "--format", c[0]); !strings.Contains(out, c[1]) {
 			t.Errorf("%s; want %s", out, c[1])
 		}
 	}
 	for _, c := range [][2]string{{"env", "HOLDFAST_SLOT='0,1'"}, {"json", `"slot":2,"slot_numbers":[2,3]`}} {
-		out := s.mustRunCLI("acquire", "heavy", "--slots", "4", "--weight", "2", "--format", c[0])
+		out := s.mustRunCLI("acquire", "heavy", "--lease=30s", "--slots", "4", "--weight", "2", "--format", c[0])
 		if !strings.Contains(strings.Join(strings.Fields(out), ""), c[1]) {
 			t.Errorf("%s; want %s", out, c[1])
 		}
@@ -40,20 +40,20 @@ func TestShowExplainsAWaitForFewerSlots(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
 	for range 3 {
-		s.mustRunCLI("acquire", "gpu", "--slots", "4")
+		s.mustRunCLI("acquire", "gpu", "--lease=30s", "--slots", "4")
 	}
-	s.startCLI("", "acquire", "gpu", "--slots", "2", "--resize", "--owner", "small")
+	s.startCLI("", "acquire", "gpu", "--lease=30s", "--slots", "2", "--resize", "--owner", "small")
 	s.awaitOutput(`Next: small needs 1 slot under its own limit of 2, and 3 are in use: 2 slots must be released\.`, "show", "gpu")
 }
 
 func TestValueAndResizeFlagsAreChecked(t *testing.T) {
 	for want, args := range map[string][]string{
-		"--value: 257 bytes; must be at most 256": {"acquire", "k", "--value", strings.Repeat("x", 257)},
-		"--value: not valid UTF-8":                {"acquire", "k", "--value", "\xff"},
-		"--resize needs --slots":                  {"acquire", "k", "--resize"},
-		"--weight: must be 1 to 256, not 0":       {"acquire", "k", "--slots", "4", "--weight", "0"},
-		"--weight: 2 is more than slots":          {"acquire", "k", "--weight", "2"},
-		"--weight: a shared lock":                 {"acquire", "k", "--shared", "--weight", "2"},
+		"--value: 257 bytes; must be at most 256": {"acquire", "k", "--lease=30s", "--value", strings.Repeat("x", 257)},
+		"--value: not valid UTF-8":                {"acquire", "k", "--lease=30s", "--value", "\xff"},
+		"--resize needs --slots":                  {"acquire", "k", "--lease=30s", "--resize"},
+		"--weight: must be 1 to 256, not 0":       {"acquire", "k", "--lease=30s", "--slots", "4", "--weight", "0"},
+		"--weight: 2 is more than slots":          {"acquire", "k", "--lease=30s", "--weight", "2"},
+		"--weight: a shared lock":                 {"acquire", "k", "--lease=30s", "--shared", "--weight", "2"},
 		"neither --local nor --waiters":           {"show", "k", "--follow", "--local"},
 	} {
 		if o := runCLI(t.Context(), nil, args...); o.code != exitFailure || !strings.Contains(o.stderr, want) {
@@ -65,7 +65,7 @@ func TestValueAndResizeFlagsAreChecked(t *testing.T) {
 func TestShowEscapesValues(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
-	token := s.mustRunCLI("acquire", "k", "--slots", "2", "--owner", "web-1", "--value", "a\x1b[2J\n")
+	token := s.mustRunCLI("acquire", "k", "--lease=30s", "--slots", "2", "--owner", "web-1", "--value", "a\x1b[2J\n")
 	if out := s.mustRunCLI("show", "k"); !strings.Contains(out, "SLOT  VALUE") || !strings.Contains(out, `  0     "a\x1b[2J\n"`) {
 		t.Errorf("%s", out)
 	}
@@ -130,7 +130,7 @@ func TestHoldAtLeastEndsAsARelease(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
 	s.startRun("job", "--hold-at-least", "1500ms", "--owner", "cron", "--", "true").wantExit(0)
-	s.mustRunCLI("acquire", "job", "--wait", "20s")
+	s.mustRunCLI("acquire", "job", "--lease=30s", "--wait", "20s")
 	if out := s.mustRunCLI("history", "job", "--owner", "cron", "-o", "json"); !strings.Contains(out, `"outcome": "released"`) {
 		t.Errorf("%s", out)
 	}
@@ -148,7 +148,7 @@ func TestHoldAtLeastEndsAsARelease(t *testing.T) {
 func TestTicketWithAnotherWeightIsReported(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
-	args := []string{"acquire", "gpu", "--slots", "8", "--ticket", strings.Repeat("a", 32)}
+	args := []string{"acquire", "gpu", "--lease=30s", "--slots", "8", "--ticket", strings.Repeat("a", 32)}
 	s.mustRunCLI(args...)
 	if o := s.runCLI(append(args, "--weight", "4")...); o.code != 0 || !strings.Contains(o.stderr, "first used with --weight 1") {
 		t.Errorf("%+v", o)
@@ -159,7 +159,7 @@ func TestViewsShowWeights(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
 	take := func(owner, weight string) []string {
-		return []string{"acquire", "gpu", "--slots", "8", "--owner", owner, "--weight", weight}
+		return []string{"acquire", "gpu", "--lease=30s", "--slots", "8", "--owner", owner, "--weight", weight}
 	}
 	s.mustRunCLI("release", "gpu", s.mustRunCLI(take("done", "3")...))
 	s.mustRunCLI(take("ann", "2")...)
@@ -187,7 +187,7 @@ func TestShowTellsALiveHolderFromOneThatHasGone(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
 	s.startRun("live", "--lease", "3s", "--", "sleep", "600")
-	s.mustRunCLI("extend", "left", s.mustRunCLI("acquire", "left"), "--lease", "10m")
+	s.mustRunCLI("extend", "left", s.mustRunCLI("acquire", "left", "--lease=30s"), "--lease", "10m")
 	s.awaitOutput(`^live: held; its holder is connected and extending\n`, "show", "live")
 	s.awaitOutput(`^left: held; its holder has disconnected since its last extension\n`, "show", "left")
 }

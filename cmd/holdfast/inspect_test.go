@@ -137,8 +137,8 @@ func TestTLSMismatchAdvice(t *testing.T) {
 		{[]string{"ls", "--http", "https://" + plain.httpAddr}, adviceNoTLS},
 		{[]string{"ls", "--http", "http://" + secure.httpAddr}, "this port requires TLS: write https://"},
 		{[]string{"ls", "--http", "https://" + secure.httpAddr}, adviceUnknownCA},
-		{[]string{"acquire", "job", "--addr", plain.nativeAddr, "--tls"}, "this port does not use TLS; leave the --tls flags out"},
-		{[]string{"acquire", "job", "--addr", secure.nativeAddr}, "this port requires TLS; add --tls"},
+		{[]string{"acquire", "job", "--lease=30s", "--addr", plain.nativeAddr, "--tls"}, "this port does not use TLS; leave the --tls flags out"},
+		{[]string{"acquire", "job", "--lease=30s", "--addr", secure.nativeAddr}, "this port requires TLS; add --tls"},
 	} {
 		if o := runCLI(t.Context(), nil, c.args...); o.code != exitFailure || !strings.Contains(o.stderr, c.stderr) {
 			t.Errorf("%q: %+v; want %q", c.args, o, c.stderr)

@@ -27,7 +27,7 @@ func TestWaitOutlastsALateNode(t *testing.T) {
 	}
 	first := c.StartNode(t, c.Nodes[0])
 	c.StartNode(t, c.Nodes[1])
-	leader := start("acquire leader --value v --wait 10m")
+	leader := start("acquire leader --lease=30s --value v --wait 10m")
 	first.Log.Next(t, "the wait for n3", func(l harness.Line) bool { return strings.Contains(l.Text, "waiting for peers") })
 	start("run free -q --try -- true").wantExit(exitFailure)
 

@@ -75,7 +75,7 @@ func TestErrorsQuoteNoSecret(t *testing.T) {
 func TestEmptyAddressFlagIsAUsageError(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
-	for _, args := range [][]string{{"--addr", "", "acquire", "job"}, {"acquire", "job", "--http="}, {"status", "--http", " "}, {"status", "--addr=", "--http="}} {
+	for _, args := range [][]string{{"--addr", "", "acquire", "job", "--lease=30s"}, {"acquire", "job", "--lease=30s", "--http="}, {"status", "--http", " "}, {"status", "--addr=", "--http="}} {
 		if o := s.runCLI(args...); o.code != exitFailure || !strings.Contains(o.stderr, "is empty") || !strings.Contains(o.stderr, "--help") {
 			t.Errorf("%q: %+v", args, o)
 		}
@@ -85,7 +85,7 @@ func TestEmptyAddressFlagIsAUsageError(t *testing.T) {
 func TestEmptyAddressFlagBesideTheOtherIsIgnored(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
-	for _, args := range [][]string{{"ls", "--addr", s.nativeAddr, "--http", ""}, {"acquire", "job", "--addr", "", "--http", s.httpAddr}} {
+	for _, args := range [][]string{{"ls", "--addr", s.nativeAddr, "--http", ""}, {"acquire", "job", "--lease=30s", "--addr", "", "--http", s.httpAddr}} {
 		if o := runCLI(t.Context(), nil, args...); o.code != exitOK {
 			t.Errorf("%q: %+v", args, o)
 		}
@@ -97,7 +97,7 @@ func TestHintForAnotherIdentitysLock(t *testing.T) {
 	tokens := tempFileWith(t, "")
 	ann, bob := addToken(t, tokens, "ann"), addToken(t, tokens, "bob")
 	s := startServer(t, "HOLDFAST_TOKENS_FILE="+tokens, "HOLDFAST_OWNER_ONLY=true")
-	token := s.mustRunCLI("acquire", "job", "--auth-token-file", ann)
+	token := s.mustRunCLI("acquire", "job", "--lease=30s", "--auth-token-file", ann)
 	for _, command := range []string{"release", "extend"} {
 		if o := s.runCLI(command, "job", token, "--auth-token-file", bob); !strings.Contains(o.stderr, "the same name") || strings.Contains(o.stderr, adviceScope) {
 			t.Errorf("%s: %+v", command, o)
@@ -128,7 +128,7 @@ func TestLockCommandsSayWhyNoNodeServes(t *testing.T) {
 	if o := nodes[0].runCLI("ping", "--addr", nodes[1].nativeAddr+","+nodes[2].nativeAddr); strings.Count(o.stderr, cli.AdviceNoServer) != 1 {
 		t.Errorf("ping of dead nodes: %+v", o)
 	}
-	for _, command := range []string{"acquire job --try", "acquire job --wait 6s", "release job 8", "canary", "show job --follow"} {
+	for _, command := range []string{"acquire job --lease=30s --try", "acquire job --lease=30s --wait 6s", "release job 8", "canary", "show job --follow"} {
 		t.Run(command, func(t *testing.T) {
 			t.Parallel()
 			o := runCLI(t.Context(), nil, append(strings.Fields(command), "--addr", nodes[0].nativeAddr, "--auth-token-file", token)...)

@@ -10,7 +10,7 @@ func TestNoServerIsReportedOnce(t *testing.T) {
 	s := startServer(t)
 	s.process.Kill()
 	commands := map[*cliProcess]string{} // together, because some retry for 5 s
-	for _, command := range []string{"run job -- echo ran", "run job --also-key b --wait 1m -- echo ran", "acquire job", "release job 8", "ls", "status"} {
+	for _, command := range []string{"run job -- echo ran", "run job --also-key b --wait 1m -- echo ran", "acquire job --lease=30s", "release job 8", "ls", "status"} {
 		commands[s.startCLI("", strings.Fields(command)...)] = command
 	}
 	for p, command := range commands {

@@ -21,8 +21,8 @@ func TestRefusalsNameTheirCause(t *testing.T) {
 		want, unwanted string
 	}{
 		{"", ways, "--tls-cert and --tls-key", "auth token"},
-		{certificate, append(ways, "acquire k --addr "+s.nativeAddr), adviceAuth, "no active node"},
-		{certificate + " HOLDFAST_AUTH_TOKEN=wrong", append(ways, "acquire k --addr "+s.nativeAddr), "came from HOLDFAST_AUTH_TOKEN.", adviceAuth},
+		{certificate, append(ways, "acquire k --lease=30s --addr "+s.nativeAddr), adviceAuth, "no active node"},
+		{certificate + " HOLDFAST_AUTH_TOKEN=wrong", append(ways, "acquire k --lease=30s --addr "+s.nativeAddr), "came from HOLDFAST_AUTH_TOKEN.", adviceAuth},
 		{certificate, []string{"ls --http " + s.nativeAddr, "ping --addr https://" + s.nativeAddr}, "this is the native port", "proxy"},
 		{certificate + " HOLDFAST_AUTH_TOKEN=a-token-for-this-test", []string{"ping --http https://" + s.httpAddr + "/wrong"}, "check the base path", "proxy"},
 	} {

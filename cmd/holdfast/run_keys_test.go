@@ -69,7 +69,7 @@ func TestSeveralKeysAreTakenInOrderAndExtendedMeanwhile(t *testing.T) {
 	p := s.startScript("c b a --lease 3s", "true")
 	h.awaitWaiter()
 	s.mustRunCLI("acquire", "c", "--try", "--lease", "3500ms")
-	s.mustRunCLI("release", "c", s.mustRunCLI("acquire", "c", "--wait", "20s")) // outlasts the lease of a
+	s.mustRunCLI("release", "c", s.mustRunCLI("acquire", "c", "--lease=30s", "--wait", "20s")) // outlasts the lease of a
 	s.wantHeld("a")
 	opposite := s.startScript("a b c", "true")
 	h.release()
@@ -179,7 +179,7 @@ func TestSeveralKeysWithFlags(t *testing.T) {
 	p := s.startScript("c d --shared --on-contended term", waitForever)
 	p.wantLine("ready")
 	s.startScript("c d --shared --try", "true").wantExit(0)
-	s.mustRunCLI("acquire", "d", "--wait", "20s")
+	s.mustRunCLI("acquire", "d", "--lease=30s", "--wait", "20s")
 	if o := p.wantExit(143); !strings.Contains(o.stderr, `others wait for "d"`) {
 		t.Errorf("%+v", o)
 	}

@@ -25,7 +25,7 @@ func TestClosedPipes(t *testing.T) {
 	r.Close()
 	defer w.Close()
 	for want, args := range map[int][]string{
-		exitFailure: {"acquire", "job"},
+		exitFailure: {"acquire", "job", "--lease=30s"},
 		7:           {"run", "job", "-v", "--", "sh", "-c", "sleep 1.2 & exit 7"},
 		141:         {"run", "job", "--", "yes"}, // the command still gets SIGPIPE
 	} {

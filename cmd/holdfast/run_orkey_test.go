@@ -108,9 +108,9 @@ func TestOrKeyWithFlags(t *testing.T) {
 		}
 	}
 	s.startPoolJob(upTo64+" --shared", "true").wantExit(0)
-	s.mustRunCLI("acquire", "a", "--slots", "3", "--weight", "2")
-	s.mustRunCLI("acquire", "b", "--slots", "3", "--weight", "2")
-	s.mustRunCLI("acquire", "c", "--slots", "3")
+	s.mustRunCLI("acquire", "a", "--lease=30s", "--slots", "3", "--weight", "2")
+	s.mustRunCLI("acquire", "b", "--lease=30s", "--slots", "3", "--weight", "2")
+	s.mustRunCLI("acquire", "c", "--lease=30s", "--slots", "3")
 	s.startPoolJob("--slots 3 --weight 2 --try", "echo $HOLDFAST_KEY $HOLDFAST_SLOT").wantLine("c 1,2")
 }
 

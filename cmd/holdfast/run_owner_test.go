@@ -25,7 +25,7 @@ func TestNestedCommandsInheritTheOwner(t *testing.T) {
 			t.Parallel()
 			s := startServer(t)
 			p := s.startRun("a", slices.Concat(c.outer, []string{"--", holdfast.Path(), "run", "b"}, c.inner,
-				shellArgs(`"$0" acquire c >/dev/null; `+waitForever), []string{holdfast.Path()})...)
+				shellArgs(`"$0" acquire c --lease=10m >/dev/null; `+waitForever), []string{holdfast.Path()})...)
 			p.wantLine("ready")
 			if c.want == "" {
 				c.want = s.holderOf("a").Owner
@@ -41,7 +41,7 @@ func TestNestedCommandsInheritTheOwner(t *testing.T) {
 
 func TestInvalidInheritedOwner(t *testing.T) {
 	t.Parallel()
-	o := runCLI(t.Context(), []string{"_HOLDFAST_RUN_OWNER=" + strings.Repeat("x", 1000)}, "acquire", "job", "--addr", startServer(t).nativeAddr)
+	o := runCLI(t.Context(), []string{"_HOLDFAST_RUN_OWNER=" + strings.Repeat("x", 1000)}, "acquire", "job", "--lease=30s", "--addr", startServer(t).nativeAddr)
 	if o.code != exitFailure || !strings.Contains(o.stderr, "_HOLDFAST_RUN_OWNER: owner") {
 		t.Errorf("exit code %d: %s", o.code, o.stderr)
 	}

@@ -33,7 +33,7 @@ func TestQuietWaitReportsAnOutage(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
 	h := s.holdLock("job")
-	p := s.startCLI("", "acquire", "job", "-q", "--wait", "5s")
+	p := s.startCLI("", "acquire", "job", "--lease=30s", "-q", "--wait", "5s")
 	h.awaitWaiter()
 	s.process.Kill()
 	if o := p.wantExit(exitNotAcquired); !strings.Contains(o.stderr, "no active node") {
@@ -46,7 +46,7 @@ func TestQuietWaitReportsAMissingResponse(t *testing.T) {
 	t.Parallel()
 	server := fakeserver.New("stalled")
 	server.Hook = func(_ *fakeserver.Conn, r *wire.Request) bool { return r.Op == wire.OpAcquire }
-	o := runCLI(t.Context(), nil, "acquire", "free", "-q", "--wait", "50ms", "--addr", server.Start(t))
+	o := runCLI(t.Context(), nil, "acquire", "free", "--lease=30s", "-q", "--wait", "50ms", "--addr", server.Start(t))
 	if o.code != exitNotAcquired || !strings.Contains(o.stderr, ": no response") {
 		t.Errorf("%+v", o)
 	}

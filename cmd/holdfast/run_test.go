@@ -137,7 +137,7 @@ func TestRunExtendsTheLease(t *testing.T) {
 	p := s.startRun("job", append([]string{"--lease", "3s"}, shellArgs(waitForever)...)...)
 	p.wantLine("ready")
 	s.mustRunCLI("acquire", "other", "--lease", "9s")
-	s.mustRunCLI("acquire", "other", "--wait", "20s") // returns after three of the job's leases
+	s.mustRunCLI("acquire", "other", "--lease=30s", "--wait", "20s") // returns after three of the job's leases
 	s.wantHeld("job")
 	p.signal(unix.SIGTERM)
 	p.wantExit(143)
@@ -275,7 +275,7 @@ func TestRunTerminatesJobBeforeLeaseExpires(t *testing.T) {
 			t.Errorf("standard error %q; want %q in it", o.stderr, want)
 		}
 	}
-	s.mustRunCLI("acquire", "job", "--wait", "10s")
+	s.mustRunCLI("acquire", "job", "--lease=30s", "--wait", "10s")
 }
 
 func TestRunSignalsContention(t *testing.T) {

@@ -16,7 +16,7 @@ func TestClusterThatStartsWithANodeDownHasAllFeatures(t *testing.T) {
 	harness.AwaitOK(t, http.DefaultClient, "http://"+first.HTTPAddr+"/readyz")
 	addr := "--addr=" + c.Nodes[0].NativeAddr
 
-	o := runCLI(t.Context(), nil, "acquire", "gpu", addr, "--slots=4", "--weight=2", "--value=v", "-o", "json")
+	o := runCLI(t.Context(), nil, "acquire", "gpu", "--lease=30s", addr, "--slots=4", "--weight=2", "--value=v", "-o", "json")
 	if o.code != exitOK || !strings.Contains(o.stdout, `"slot": 0`) {
 		t.Errorf("acquire: %+v", o)
 	}

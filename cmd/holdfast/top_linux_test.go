@@ -23,7 +23,7 @@ func TestTop(t *testing.T) {
 	s.acquireKeys("alpha", "beta\u202e")
 	s.mustRunCLI("acquire", strings.Repeat("long", 100), "--lease", "10m")
 	s.holdLock("waited-for")
-	waiter := s.startCLI("", "acquire", "waited-for")
+	waiter := s.startCLI("", "acquire", "waited-for", "--lease=30s")
 	x, cmd := startTop(t, s, "--interval", "200ms")
 
 	lines := x.awaitText("n1 active", "Healthy", "4 held", "1 waiting", "/s", "waited-for")

@@ -39,7 +39,7 @@ func TestWaitOutlastsAnOutage(t *testing.T) {
 	try := minority.startRun("try", "--try", "--", "true")
 	const wait = cli.ReachTimeout + 500*time.Millisecond
 	began := time.Now()
-	if o := minority.runCLI("acquire", "job", "--wait", wait.String()); o.code != exitFailure || time.Since(began) < wait {
+	if o := minority.runCLI("acquire", "job", "--lease=30s", "--wait", wait.String()); o.code != exitFailure || time.Since(began) < wait {
 		t.Errorf("acquire --wait %v ended after %v: %+v", wait, time.Since(began), o)
 	}
 	try.wantExit(exitFailure)
@@ -65,12 +65,12 @@ func TestHintForTheURLOfAStandby(t *testing.T) {
 	})
 	url := "http://" + nodes[1].httpAddr
 	waiting := nodes[1].startRun("job", "--addr", url, "--", "true")
-	try := runCLI(t.Context(), nil, "acquire", "job", "--try", "--addr", url)
+	try := runCLI(t.Context(), nil, "acquire", "job", "--lease=30s", "--try", "--addr", url)
 	waiting.awaitStderr()
 	for _, text := range []string{try.stderr, waiting.stderr.String()} {
 		if !strings.Contains(text, adviceForward) || strings.Contains(text, "NATIVE") || strings.Contains(text, nodes[0].nativeAddr) {
 			t.Error(text)
 		}
 	}
-	nodes[1].mustRunCLI("acquire", "job", "--try", "--addr", url+",http://"+nodes[0].httpAddr)
+	nodes[1].mustRunCLI("acquire", "job", "--lease=30s", "--try", "--addr", url+",http://"+nodes[0].httpAddr)
 }

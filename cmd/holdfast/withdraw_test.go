@@ -15,7 +15,7 @@ import (
 // The server holds back an acquire, and ignores the lookups of its ticket.
 func TestInterruptedWaitReportsWhatIsKnown(t *testing.T) {
 	t.Parallel()
-	for _, command := range [][]string{{"acquire", "job"}, {"run", "job", "--", "true"}} {
+	for _, command := range [][]string{{"acquire", "job", "--lease=30s"}, {"run", "job", "--", "true"}} {
 		for then, want := range map[string]string{"late grant": ": withdrawn\n", "doubled signal": ": withdrawn\n", "second signal": "may stay held", "silence": "may stay held"} {
 			t.Run(command[0]+", "+then, func(t *testing.T) {
 				t.Parallel()

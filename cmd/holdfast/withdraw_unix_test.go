@@ -19,7 +19,7 @@ const unconfirmed = "; no server has confirmed the cancellation, so the key may 
 // The server ignores the acquire and the lookups of its ticket.
 func TestExpiredWaitIsWithdrawnUntilASignal(t *testing.T) {
 	t.Parallel()
-	for _, command := range []string{"acquire job -q --wait 50ms", "run job -q --wait 50ms -- true"} {
+	for _, command := range []string{"acquire job --lease=30s -q --wait 50ms", "run job -q --wait 50ms -- true"} {
 		t.Run(command, func(t *testing.T) {
 			t.Parallel()
 			s := fakeserver.New("n1")

@@ -11,9 +11,12 @@ const minRenewalTimeout = 10 * time.Millisecond
 // time of a commit from the lease in its response, so the exact rest would never reach MaxUntil.
 const maxHoldMargin = time.Second
 
+// isRenewed reports whether the lease needs another automatic extension.
+func (l *Lease[T, C]) isRenewed() bool { return l.AutoExtend && l.until != l.MaxUntil }
+
 // DueAt returns when the lease is to be extended, or else its Until.
 func (l *Lease[T, C]) DueAt() T {
-	if !l.AutoExtend || l.until == l.MaxUntil {
+	if !l.isRenewed() {
 		return l.until
 	}
 	return l.until - T(l.Length()*2/3)
@@ -28,12 +31,12 @@ func (l *Lease[T, C]) CheckRenewal(now T, detached bool) (queue bool, again T) {
 	r := l.ensureRequests()
 	switch {
 	case r.queued:
-		return false, l.until
+		return false, l.LostAt()
 	case now < r.nextTryAt:
-		return false, min(r.nextTryAt, l.until)
+		return false, min(r.nextTryAt, l.LostAt())
 	}
 	r.queued = true
-	return true, l.until
+	return true, l.LostAt()
 }
 
 // Renewal describes the request to send for a queued renewal.

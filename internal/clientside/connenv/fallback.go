@@ -1,6 +1,7 @@
 package connenv
 
 import (
+	"fmt"
 	"net"
 	"slices"
 
@@ -15,21 +16,21 @@ var guessedVars = []string{
 	"HOLDFAST_NATIVE_ADDR", "HOLDFAST_NATIVE_ADDRS", "HOLDFAST_HTTP_ADDR",
 }
 
-// FallbackWarnings is for a client that uses DefaultAddr. It returns a warning for each variable
-// that suggests that another server was meant. No warning quotes a value, which may have a login.
-func FallbackWarnings(lookupEnv func(name string) (string, bool)) (warnings []string) {
-	const consequence = ", so this machine (" + DefaultAddr + ") is used: list the nodes in " + Addrs
+// CheckFallback is for a client that is about to use DefaultAddr. It fails if a variable suggests that
+// another server was meant. The error quotes no value, which may have a login.
+func CheckFallback(lookupEnv func(name string) (string, bool)) error {
+	const remedy = "list the nodes in " + Addrs + " (" + DefaultAddr + " for this machine)"
 	for _, name := range []string{Addrs, HTTPAddrs, Addr} {
 		if _, set := lookupEnv(name); set {
-			warnings = append(warnings, name+" is set but empty"+consequence)
+			return fmt.Errorf("%s is set but empty: %s", name, remedy)
 		}
 	}
 	for _, name := range guessedVars {
 		if value, _ := lookupEnv(name); parse.Trim(value) != "" && !isDefaultListener(parse.Trim(value)) {
-			warnings = append(warnings, name+" is ignored"+consequence)
+			return fmt.Errorf("%s is set, but clients do not read it: %s", name, remedy)
 		}
 	}
-	return warnings
+	return nil
 }
 
 // isDefaultListener reports whether the default addresses reach a server that listens at addr. That

@@ -56,7 +56,7 @@ func TestTokenFileInAnotherEncodingIsRefused(t *testing.T) {
 }
 
 func TestKeyInPlaceOfItsPathIsNotPrinted(t *testing.T) {
-	_, err := TLSFlags{Cert: "c.pem", Key: "-----BEGIN PRIVATE KEY-----\ns3cret"}.Config(func(string) string { return "" }, UTF8)
+	_, err := TLSFlags{Cert: "c.pem", Key: "-----BEGIN PRIVATE KEY-----\ns3cret"}.Read(func(string) string { return "" }, UTF8)
 	if err == nil || !strings.Contains(err.Error(), "--tls-key: PEM text") || strings.Contains(err.Error(), "s3cret") {
 		t.Errorf("got %v", err)
 	}

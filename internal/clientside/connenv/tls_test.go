@@ -45,7 +45,7 @@ func (p pemPair) writeTo(t *testing.T, dir string) {
 // loadFrom changes to dir, and loads the pair there by relative names.
 func loadFrom(t *testing.T, dir string) (*tls.Config, error) {
 	t.Chdir(dir)
-	return TLSFlags{Cert: "client.crt", Key: "client.key"}.Config(func(string) string { return "" }, UTF8)
+	return TLSFlags{Cert: "client.crt", Key: "client.key"}.config(false, func(string) string { return "" }, UTF8)
 }
 
 // presentedName returns the name of the certificate that cfg gives to a server which accepts those

@@ -91,7 +91,7 @@ func dialWebConn(ctx context.Context, c *Config) (g webConn, err error) {
 	if err != nil || c.URL.Scheme != "https" {
 		return g, err
 	}
-	config := cmp.Or(c.Session.TLS, &tls.Config{}).Clone()
+	config := cmp.Or(c.Session.TLS.Config, &tls.Config{}).Clone()
 	config.ServerName = cmp.Or(config.ServerName, c.URL.Hostname())
 	secure := tls.Client(g.nc, config)
 	g.nc, err = secure, secure.HandshakeContext(ctx)

@@ -14,6 +14,9 @@ import (
 // Route returns the outbound proxy and the extra headers, if the user has given HTTP addresses. The
 // default address and those found through a native port get neither.
 func (a *App) Route(f *HTTPFlags) (route httpapi.Route, err error) {
+	if err := a.checkFallback(f); err != nil {
+		return route, err
+	}
 	native, list := a.addressLists(f)
 	if native == defaultAddr && list == defaultHTTPAddr {
 		list = ""
@@ -26,11 +29,11 @@ func (a *App) Route(f *HTTPFlags) (route httpapi.Route, err error) {
 		}
 		return route, err
 	}
-	creds, err := a.loadCredentials()
+	cfg, err := a.SessionConfig("")
 	if err != nil {
 		return route, err
 	}
-	if route.HeaderBases, err = parseHTTPAddrs(list, creds.tls != nil); err != nil {
+	if route.HeaderBases, err = parseHTTPAddrs(list, cfg); err != nil {
 		return route, err
 	}
 	if route.Header, err = a.loadHeaders(); err != nil {

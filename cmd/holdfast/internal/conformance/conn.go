@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"net"
 	"time"
@@ -130,7 +131,7 @@ func (c *conn) sendWelcomeLocked(r *request) {
 	c.replyLocked(r, &wire.Reply{
 		Status: wire.StatusWelcome, Version: wire.Version, Role: n.role, Node: []byte(n.name),
 		Addr: []byte(n.activeAddr), ActiveNode: []byte(n.activeName), MaxKey: wire.MaxKeyBytes,
-		DefaultLeaseMS: defaultLeaseMS, MaxLeaseMS: maxLeaseMS, Software: []byte("holdfast-conformance"),
+		DefaultLeaseMS: cmp.Or(uint32(n.defaultLease.Milliseconds()), defaultLeaseMS), MaxLeaseMS: maxLeaseMS, Software: []byte("holdfast-conformance"),
 		Features: n.features, GraceMS: uint32(n.reattachGrace.Milliseconds()),
 		HTTP: []byte(n.httpField), Cluster: []byte(n.cluster),
 	})

@@ -93,6 +93,6 @@ var leaseFaults = map[string]fault{
 	},
 	"never extends by itself": {
 		mustFail:  []string{"7 auto-extension"},
-		onCommand: func(s *faultInjector, c *lines.Command) bool { c.AutoExtend = false; return true },
+		onCommand: func(s *faultInjector, c *lines.Command) bool { c.AutoExtend = new(false); return true },
 	},
 }

@@ -24,7 +24,7 @@ func (b *testbed) sendCommand(c *lines.Command) int {
 // startAcquire tells the driver to start an acquire, and returns the command's ID. The wait is
 // unlimited unless an option in with changes it.
 func (b *testbed) startAcquire(key string, with ...func(c *lines.Command)) int {
-	c := &lines.Command{Op: lines.OpAcquire, Key: key, LeaseMS: 10_000}
+	c := &lines.Command{Op: lines.OpAcquire, Key: key, LeaseMS: 10_000, AutoExtend: new(false)}
 	for _, w := range with {
 		w(c)
 	}
@@ -39,7 +39,7 @@ func withWait(d time.Duration) func(c *lines.Command) {
 	return func(c *lines.Command) { ms := d.Milliseconds(); c.WaitMS = &ms }
 }
 
-func withAutoExtend(c *lines.Command) { c.AutoExtend = true }
+func withAutoExtend(c *lines.Command) { c.AutoExtend = new(true) }
 
 func withBound(c *lines.Command) { c.Bound = true }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"holdfast/internal/clientside/connenv"
 )
 
 // httpCandidates returns the HTTP base URLs to try, best first, for a client that reached the
@@ -25,7 +27,7 @@ func httpCandidates(scheme, host, port string, reported []string) []*url.URL {
 		case err != nil || (u.Scheme != scheme && u.Scheme != "https"):
 		case sameMachine(u.Hostname(), host):
 			sameHost = append(sameHost, u)
-		case !isLoopback(u.Hostname()):
+		case !connenv.IsLoopback(u.Hostname()):
 			otherHosts = append(otherHosts, u)
 		}
 	}
@@ -53,18 +55,14 @@ func nativeCandidates(base *url.URL, node *Node) (addrs []string) {
 	if portMapped := base.Port() != strconv.Itoa(node.HTTPPort); node.NativePort != 0 && !portMapped {
 		addrs = append(addrs, joinHostPort(host, node.NativePort))
 	}
-	if err == nil && !sameHost && !isLoopback(advertised) {
+	if err == nil && !sameHost && !connenv.IsLoopback(advertised) {
 		addrs = append(addrs, node.Native)
 	}
 	return slices.Compact(addrs)
 }
 
 func sameMachine(a, b string) bool {
-	return strings.EqualFold(a, b) || (isLoopback(a) && isLoopback(b))
-}
-
-func isLoopback(host string) bool {
-	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
+	return strings.EqualFold(a, b) || (connenv.IsLoopback(a) && connenv.IsLoopback(b))
 }
 
 func joinHostPort(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }

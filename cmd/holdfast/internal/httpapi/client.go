@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"crypto/tls"
 	"net"
 	"net/http"
 	"net/url"
@@ -10,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"holdfast/internal/clientside/connenv"
 )
 
 const (
@@ -21,7 +22,7 @@ const (
 // Config holds the addresses and credentials of a cluster.
 type Config struct {
 	Bases     []*url.URL    // base URLs of the nodes; at least one
-	TLS       *tls.Config   // nil = use the system's CA certificates
+	TLS       connenv.TLS   // without a Config, https uses the system's CA certificates
 	AuthToken func() string // gives the current token; nil or "" = send none
 	Software  string        // sent as the User-Agent
 	Route     Route
@@ -54,7 +55,7 @@ func New(cfg Config) *Client {
 	c := &Client{cfg: cfg, http: &http.Client{
 		Transport: routeTransport{&http.Transport{
 			DialContext:           cfg.dial,
-			TLSClientConfig:       cfg.TLS,
+			TLSClientConfig:       cfg.TLS.Config,
 			TLSHandshakeTimeout:   dialTimeout,
 			ResponseHeaderTimeout: responseTimeout,
 			MaxIdleConnsPerHost:   4,
@@ -119,10 +120,15 @@ func (c *Client) isAllowedLocked(base url.URL) bool {
 }
 
 // isTLSDowngrade reports whether a request to base would send the auth token over plain HTTP
-// although the user configured only HTTPS.
+// although the user has not allowed that. An http address on loopback does not allow it for other hosts.
 func (c *Client) isTLSDowngrade(base url.URL) bool {
-	return base.Scheme != "https" && c.cfg.AuthToken() != "" &&
-		!slices.ContainsFunc(c.cfg.Bases, func(configured *url.URL) bool { return configured.Scheme == "http" })
+	token := c.cfg.AuthToken()
+	if base.Scheme == "https" || token == "" {
+		return false
+	}
+	return !slices.ContainsFunc(c.cfg.Bases, func(configured *url.URL) bool {
+		return configured.Scheme == "http" && (!connenv.IsLoopback(configured.Hostname()) || c.cfg.TLS.For(base.Hostname(), token) == nil)
+	})
 }
 
 // baseURL reduces u to its scheme, host and base path, so that it can be compared with ==.

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"holdfast/internal/clientside/connenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -101,10 +103,10 @@ func TestNoAuthTokenOverPlainHTTP(t *testing.T) {
 	c.LearnAddresses(&Cluster{Nodes: []Member{{Name: "n2", Addresses: Addresses{HTTP: []string{plain.URL}}}}})
 	base, _ := url.Parse(plain.URL)
 	err := c.GetAt(t.Context(), *base, "/v1/node", nil)
-	if requests, _ := plain.recorded(); err == nil || !strings.Contains(err.Error(), "in the clear") || requests != "" {
+	if requests, _ := plain.recorded(); err == nil || !strings.Contains(err.Error(), "in clear text") || requests != "" {
 		t.Errorf("%v; asked %q", err, requests)
 	}
-	if _, err := c.Watch(t.Context(), &NodeView{Base: *base}, WatchFilter{}); err == nil || !strings.Contains(err.Error(), "in the clear") {
+	if _, err := c.Watch(t.Context(), &NodeView{Base: *base}, WatchFilter{}); err == nil || !strings.Contains(err.Error(), "in clear text") {
 		t.Errorf("watch: %v", err)
 	}
 }
@@ -199,5 +201,19 @@ func TestPostSkipsAStoppedNode(t *testing.T) {
 	stopped.Close()
 	if err := newTestClient(t, 0, stopped.URL, active.URL).Post(t.Context(), "/v1/admin/remove-member", nil, nil); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestLoopbackDoesNotAllowClearTextElsewhere(t *testing.T) {
+	reported := url.URL{Scheme: "http", Host: "n2:7621"}
+	for _, c := range []struct {
+		configured   string
+		off, allowed bool
+	}{{"127.0.0.1:7621", false, false}, {"127.0.0.1:7621", true, true}, {"n1:7621", false, true}} {
+		api := New(Config{Bases: []*url.URL{{Scheme: "http", Host: c.configured}}, TLS: connenv.TLS{Off: c.off}, AuthToken: func() string { return "t" }})
+		api.LearnAddresses(&Cluster{Nodes: []Member{{Name: "n2", Addresses: Addresses{HTTP: []string{reported.String()}}}}})
+		if api.isAllowed(reported) != c.allowed {
+			t.Errorf("%+v: the opposite", c)
+		}
 	}
 }

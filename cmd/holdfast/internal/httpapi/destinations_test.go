@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"holdfast/internal/clientside/connenv"
 )
 
 // anyHost serves every URL from one handler, and records which secrets each origin receives.
@@ -46,7 +48,7 @@ func newAnyHost(t *testing.T, given, listed, target string) *anyHost {
 	t.Cleanup(servers["https"].Close)
 	bases := []*url.URL{mustParseURL(t, given)}
 	h.client = New(Config{
-		Bases: bases, AuthToken: func() string { return "token" }, Route: loginRoute(bases...), TLS: &tls.Config{InsecureSkipVerify: true},
+		Bases: bases, AuthToken: func() string { return "token" }, Route: loginRoute(bases...), TLS: connenv.TLS{Config: &tls.Config{InsecureSkipVerify: true}},
 		Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return net.Dial("tcp", servers[ctx.Value(requestURLKey{}).(*url.URL).Scheme].Listener.Addr().String())
 		},

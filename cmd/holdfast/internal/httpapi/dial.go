@@ -25,7 +25,7 @@ func (cfg Config) dial(ctx context.Context, network, addr string) (net.Conn, err
 	}
 	return fanout.Dial(ctx, addr, func(nc net.Conn) error {
 		if u.Scheme == "https" {
-			secure := cmp.Or(cfg.TLS, &tls.Config{}).Clone()
+			secure := cmp.Or(cfg.TLS.Config, &tls.Config{}).Clone()
 			secure.ServerName = cmp.Or(secure.ServerName, u.Hostname())
 			nc = tls.Client(nc, secure)
 		}

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"holdfast/internal/clientside/connenv"
 )
 
 const (
@@ -156,8 +158,12 @@ func (c *Client) checkRedirect(ctx context.Context, from, to url.URL) error {
 
 // whyNotAllowed explains why requests may not be sent to base.
 func (c *Client) whyNotAllowed(base url.URL) error {
-	if c.isTLSDowngrade(base) {
-		return errors.New("as it would send the auth token in the clear: only https addresses were named")
+	hasHTTP := slices.ContainsFunc(c.cfg.Bases, func(configured *url.URL) bool { return configured.Scheme == "http" })
+	switch {
+	case c.isTLSDowngrade(base) && hasHTTP:
+		return errors.New("as it would send the auth token in clear text; " + connenv.AllowByVariable)
+	case c.isTLSDowngrade(base):
+		return errors.New("as it would send the auth token in clear text: only https addresses were named")
 	}
 	return errors.New("as neither the user nor the cluster names that host: if it is right, add it to the addresses")
 }

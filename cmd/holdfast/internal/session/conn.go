@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"holdfast/cmd/holdfast/internal/fanout"
+	"holdfast/internal/clientside/connenv"
 	"holdfast/wire"
 )
 
@@ -25,7 +26,7 @@ const (
 
 // Config holds the settings for opening a connection.
 type Config struct {
-	TLS       *tls.Config   // nil = plain TCP
+	TLS       connenv.TLS
 	AuthToken string        // sent in the hello; may be empty
 	Owner     string        // owner label shown with this connection's locks
 	Software  string        // client name and version
@@ -33,6 +34,9 @@ type Config struct {
 	// Dial, if not nil, replaces the default dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
+
+// TLSFor returns the TLS configuration of a connection to host, or nil for plain TCP.
+func (c Config) TLSFor(host string) *tls.Config { return c.TLS.For(host, c.AuthToken) }
 
 // Welcome is the server's response to the hello.
 type Welcome struct {
@@ -83,14 +87,16 @@ func Dial(ctx context.Context, addr string, cfg Config) (*Conn, error) {
 
 // establish performs the TLS handshake and the hello. It closes nc if either fails.
 func establish(ctx context.Context, nc net.Conn, addr string, cfg Config) (_ *Conn, err error) {
-	if cfg.TLS != nil {
-		if nc, err = handshakeTLS(ctx, nc, addr, cfg.TLS); err != nil {
-			return nil, err
+	host, _, _ := net.SplitHostPort(addr) // empty for a tunnel's URL
+	secure := cfg.TLSFor(host)
+	if secure != nil {
+		if nc, err = handshakeTLS(ctx, nc, host, secure); err != nil {
+			return nil, fmt.Errorf("TLS handshake: %w", explainTLSError(err, cfg.TLS.Config == nil))
 		}
 	}
 	c := &Conn{nc: nc, readBuf: make([]byte, readBufferBytes)}
 	stop := c.InterruptOnDone(ctx)
-	err = c.exchangeHello(cfg)
+	err = c.exchangeHello(cfg, secure != nil)
 	switch interrupted := !stop(); {
 	case interrupted && ctx.Err() == context.DeadlineExceeded && !errors.Is(err, os.ErrDeadlineExceeded): // a tunnel's error does not tell
 		err = fmt.Errorf("connected, but there is no response within %v", cfg.Timeout)
@@ -104,25 +110,20 @@ func establish(ctx context.Context, nc net.Conn, addr string, cfg Config) (_ *Co
 	return c, nil
 }
 
-func handshakeTLS(ctx context.Context, nc net.Conn, addr string, cfg *tls.Config) (net.Conn, error) {
+func handshakeTLS(ctx context.Context, nc net.Conn, host string, cfg *tls.Config) (net.Conn, error) {
 	if cfg.ServerName == "" {
-		host, _, err := net.SplitHostPort(addr)
-		if err != nil {
-			nc.Close()
-			return nil, err
-		}
 		cfg = cfg.Clone()
 		cfg.ServerName = host
 	}
 	tc := tls.Client(nc, cfg)
 	if err := tc.HandshakeContext(ctx); err != nil {
 		nc.Close()
-		return nil, fmt.Errorf("TLS handshake: %w", explainTLSError(err))
+		return nil, err
 	}
 	return tc, nil
 }
 
-func (c *Conn) exchangeHello(cfg Config) error {
+func (c *Conn) exchangeHello(cfg Config, secure bool) error {
 	hello := wire.Request{
 		Op: wire.OpHello, ID: wire.HelloID, Version: wire.Version,
 		Auth: []byte(cfg.AuthToken), Owner: []byte(cfg.Owner), Software: []byte(cfg.Software),
@@ -133,10 +134,10 @@ func (c *Conn) exchangeHello(cfg Config) error {
 	c.Queue(&hello)
 	var r wire.Reply
 	if err := c.Next(&r); err != nil {
-		return explainNoWelcome(err, cfg.TLS != nil)
+		return explainNoWelcome(err, secure)
 	}
 	if r.Status == wire.StatusError {
-		return explainHelloError(&r, cfg.TLS != nil)
+		return explainHelloError(&r, secure)
 	}
 	if r.Op != wire.OpHello || r.Status != wire.StatusWelcome {
 		return fmt.Errorf("hello was answered by %q", r.Outcome())

@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 
+	"holdfast/internal/clientside/connenv"
 	"holdfast/wire"
 )
 
@@ -71,12 +72,14 @@ func explainNoWelcome(err error, tls bool) error {
 }
 
 // explainTLSError adds a hint for a failed handshake: the server does not use TLS, or its
-// certificate is not trusted.
-func explainTLSError(err error) error {
+// certificate is not trusted. byDefault says that only the auth token has asked for TLS.
+func explainTLSError(err error, byDefault bool) error {
 	var header tls.RecordHeaderError
 	var unknownCA x509.UnknownAuthorityError
 	var wrongHost x509.HostnameError
 	switch {
+	case errors.As(err, &header) && byDefault:
+		return fmt.Errorf("%w; %s", connenv.ErrClearText, connenv.AllowByVariable)
 	case errors.As(err, &header):
 		return fmt.Errorf("%w: this port does not use TLS; leave the --tls flags out", ErrNotHoldfast)
 	case errors.As(err, &unknownCA):

@@ -88,9 +88,9 @@ func TestDialTimesOut(t *testing.T) {
 		server.Hook = func(*fakeserver.Conn, *wire.Request) bool { return true }
 		start := time.Now()
 		network, cfg := fakeserver.NewNetwork(), testConfig
-		network.Add("a", server)
+		network.Add("localhost:1", server)
 		cfg.Dial = network.Dial
-		_, err := Dial(t.Context(), "a", cfg)
+		_, err := Dial(t.Context(), "localhost:1", cfg)
 		if err == nil || !strings.Contains(err.Error(), "if that is an HTTP port") || time.Since(start) != testConfig.Timeout {
 			t.Errorf("error %v after %v; want one that tells of HTTP ports after %v", err, time.Since(start), testConfig.Timeout)
 		}

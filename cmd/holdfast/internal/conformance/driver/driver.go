@@ -52,6 +52,7 @@ type acquireCall struct {
 	cancel context.CancelFunc
 	done   chan struct{} // closed when the acquire has returned and lock is set
 	lock   *client.Lock  // nil if it was not granted
+	block  *block        // nil for a plain acquire
 }
 
 // handleCommand executes cmd. Commands that can block run in their own goroutine.
@@ -113,7 +114,7 @@ func (s *session) handleNew(cmd *lines.Command) {
 		return
 	}
 	s.client = c
-	s.writeLine(&lines.Response{ID: cmd.ID, OK: true, Ops: []string{lines.OpHolders, lines.OpFollow, lines.CapabilityWeight}})
+	s.writeLine(&lines.Response{ID: cmd.ID, OK: true, Ops: []string{lines.OpHolders, lines.OpFollow, lines.CapabilityWeight, lines.CapabilityBlock}})
 }
 
 func (s *session) handleAcquire(cmd *lines.Command) {
@@ -127,7 +128,10 @@ func (s *session) handleAcquire(cmd *lines.Command) {
 	s.acquires[cmd.ID] = c
 	s.wg.Go(func() {
 		take := s.client.Acquire
-		if cmd.WaitMS != nil && *cmd.WaitMS == 0 {
+		if cmd.Block {
+			c.block = &block{session: s}
+			take = c.block.enter
+		} else if cmd.WaitMS != nil && *cmd.WaitMS == 0 {
 			take = s.client.TryAcquire
 		}
 		lock, err := take(c.ctx, cmd.Key, opts...)
@@ -140,6 +144,13 @@ func (s *session) handleAcquire(cmd *lines.Command) {
 		s.writeLine(&lines.Response{ID: cmd.ID, OK: true, Token: lock.Token(), UntilMS: untilMS(lock), SlotNumbers: lock.SlotNumbers()})
 		s.reportLoss(c)
 	})
+}
+
+func (c *acquireCall) release() error {
+	if c.block != nil {
+		return c.block.leave()
+	}
+	return c.lock.Release(c.ctx)
 }
 
 // reportLoss waits until c's lock ends, and sends a lost event unless it was released.
@@ -166,7 +177,7 @@ func (s *session) handleLockCommand(cmd *lines.Command) {
 		}
 		switch cmd.Op {
 		case lines.OpRelease:
-			s.respond(cmd.ID, c.lock.Release(c.ctx))
+			s.respond(cmd.ID, c.release())
 		case lines.OpHeld:
 			s.writeLine(&lines.Response{ID: cmd.ID, OK: true, Held: c.lock.Err() == nil})
 		case lines.OpExtend:

@@ -68,8 +68,10 @@ func acquireOptions(cmd *lines.Command) (opts []client.AcquireOption, err error)
 	if cmd.Weight != 0 {
 		opts = append(opts, client.WithWeight(cmd.Weight))
 	}
-	if cmd.AutoExtend {
+	if cmd.AutoExtend != nil && *cmd.AutoExtend {
 		opts = append(opts, client.WithAutoExtend())
+	} else if cmd.AutoExtend != nil {
+		opts = append(opts, client.WithoutAutoExtend())
 	}
 	if cmd.Bound {
 		opts = append(opts, client.BoundToConnection())

@@ -21,8 +21,9 @@ type Command struct {
 	WaitMS     *int64 `json:"wait_ms,omitempty"` // nil: unlimited; 0: do not wait
 	Mode       string `json:"mode,omitempty"`    // exclusive (also if empty) or shared
 	Slots      int    `json:"slots,omitempty"`
-	Weight     int    `json:"weight,omitempty"` // only if the driver lists CapabilityWeight
-	AutoExtend bool   `json:"auto_extend,omitempty"`
+	Weight     int    `json:"weight,omitempty"`      // only if the driver lists CapabilityWeight
+	AutoExtend *bool  `json:"auto_extend,omitempty"` // nil: the client's default; only if the driver lists CapabilityBlock
+	Block      bool   `json:"block,omitempty"`       // only if the driver lists CapabilityBlock
 	Bound      bool   `json:"bound,omitempty"`
 	Ticket     string `json:"ticket,omitempty"` // 32 hex digits; empty: the client generates one
 
@@ -57,6 +58,10 @@ const CapabilityWeight = "weight"
 // CapabilityBackgroundRelease, in Response.Ops, says that the client continues a failed release by
 // itself while the lease lasts.
 const CapabilityBackgroundRelease = "background-release"
+
+// CapabilityBlock, in Response.Ops, says that the client has the official clients' defaults for
+// extension, and that the driver passes on Command.Block.
+const CapabilityBlock = "block"
 
 // ModeShared is the Command.Mode of a shared lock.
 const ModeShared = "shared"
