@@ -39,7 +39,7 @@ func Example() {
 		}
 		defer c.Close()
 
-		lock, err := c.Acquire(ctx, "reports/daily", client.WithLease(30*time.Second), client.WithAutoExtend())
+		lock, err := c.Acquire(ctx, "reports/daily")
 		if err != nil {
 			return err
 		}
@@ -108,7 +108,7 @@ func ExampleClient_AcquireAny() {
 		}
 		defer repair.Release(ctx)
 
-		lock, err := c.AcquireAny(ctx, []string{"devices/1", "devices/2"}, client.WithWait(time.Minute), client.WithAutoExtend())
+		lock, err := c.AcquireAny(ctx, []string{"devices/1", "devices/2"}, client.WithWait(time.Minute))
 		if err != nil {
 			return err
 		}
@@ -150,7 +150,7 @@ func ExampleClient_Do() {
 			// ctx ends when the lock is lost, so pass it to the work.
 			fmt.Println("writing the report under token", lock.Token())
 			return nil
-		}, client.WithLease(time.Minute), client.WithAutoExtend())
+		})
 	})
 	// Output: writing the report under token 8
 }

@@ -34,6 +34,7 @@ x-settings: &settings
   # Without a token, anyone who can connect can take and release locks. The ports below are published on loopback only.
   HOLDFAST_ALLOW_ANONYMOUS: "true"
   HOLDFAST_AUTH_TOKEN: ${HOLDFAST_AUTH_TOKEN:-}
+  HOLDFAST_TLS: "false" # lets the CLI in a container send that token to the other nodes
   HOLDFAST_REPLICATION: ${HOLDFAST_REPLICATION:-}
 
 services:

@@ -125,7 +125,7 @@ felt
 picture 4-cut-off
 if raft; then
     say "Without a majority, n1 refuses to grant a lock"
-    if refusal=$(ask n1 acquire isolated --try 2>&1); then fail "the isolated n1 granted a lock"; fi
+    if refusal=$(ask n1 acquire isolated --lease 30s --try 2>&1); then fail "the isolated n1 granted a lock"; fi
     grep -m1 'no active node' <<<"    $refusal" || fail "the isolated n1 failed for another reason: $refusal"
     healing="n1 catches up and takes over again"
 else

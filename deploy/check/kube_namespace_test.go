@@ -191,11 +191,12 @@ func (ns *namespace) startClient(o clientOptions) {
 		securityContext: {runAsNonRoot: true, runAsUser: 1000, seccompProfile: {type: RuntimeDefault}},
 		containers: [{name: client, image: %q, command: [sh, -c, read], stdin: true,
 			securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}},
-			env: [{name: HOLDFAST_ADDRS, value: %q}, {name: HOLDFAST_AUTH_TOKEN_FILE, value: %q}, {name: HOLDFAST_TLS_CA, value: %q}],
+			env: [{name: HOLDFAST_ADDRS, value: %q}, {name: HOLDFAST_AUTH_TOKEN_FILE, value: %q}, {name: HOLDFAST_TLS_CA, value: %q},
+				{name: HOLDFAST_TLS, value: "%t"}],
 			volumeMounts: [{name: holdfast, mountPath: /holdfast}, {name: worker, mountPath: /worker}, {name: tls, mountPath: /tls}]}],
 		volumes: [{name: holdfast, secret: {secretName: holdfast}}, {name: worker, secret: {secretName: worker, optional: true}},
 			{name: tls, secret: {secretName: holdfast-tls, optional: true}}]}}`,
-		o.machine, workerImage, cmp.Or(o.addresses, ns.addresses(ns.domain())), cmp.Or(o.tokenFile, "/holdfast/auth-token"), ca))
+		o.machine, workerImage, cmp.Or(o.addresses, ns.addresses(ns.domain())), cmp.Or(o.tokenFile, "/holdfast/auth-token"), ca, o.tls))
 	ns.run("kubectl wait --for condition=Ready --timeout 3m pod/client")
 }
 

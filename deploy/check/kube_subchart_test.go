@@ -34,7 +34,7 @@ holdfast:
 	ns.awaitRollout()
 	ns.run("helm install prod ./shop --dry-run=server | grep 'name: prod-holdfast-nodes'") // unlike helm template, it sees that this is new
 	ns.wantOutput("kubectl get service "+parent+" -o 'jsonpath={.spec.ports[*].port}'", "80")
-	ns.run("kubectl exec " + ns.release + "-0 -- holdfast --auth-token-file /extra/auth-token acquire k")
+	ns.run("kubectl exec " + ns.release + "-0 -- holdfast --auth-token-file /extra/auth-token acquire k --lease 30s")
 	ns.wantRefusal("helm upgrade "+parent+" ./shop -f values.yaml --set holdfast.nameOverride=locks", "would replace it")
 }
 

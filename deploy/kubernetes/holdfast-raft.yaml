@@ -119,6 +119,7 @@ spec:
             # Gives the services time to notice that a node is going.
             - {name: HOLDFAST_DRAIN_DELAY, value: 3s}
             - {name: HOLDFAST_LOG_FORMAT, value: json}
+            - {name: HOLDFAST_TLS, value: "false"} # lets the CLI in this pod send the auth token to the other nodes
           startupProbe:
             httpGet: {path: /livez, port: http}
             periodSeconds: 1

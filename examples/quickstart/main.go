@@ -32,12 +32,11 @@ func run() error {
 
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second) // the longest wait
 	defer cancel()
-	lock, err := c.Acquire(ctx, "reports/daily", client.WithLease(30*time.Second), client.WithAutoExtend())
+	lock, err := c.Acquire(ctx, "reports/daily") // extended until its release
 	if err != nil {
 		return err
 	}
-	fmt.Printf("holding %q until %s, fencing token %d\n",
-		lock.Key(), lock.Until().Format(time.TimeOnly), lock.Token())
+	fmt.Printf("holding %q, fencing token %d\n", lock.Key(), lock.Token())
 
 	// Work here, passing lock.Token() to whatever the lock protects.
 

@@ -88,7 +88,7 @@ func testExampleShutdowns(t *testing.T, jar string) {
 		}
 	}
 	awaitNextRun(t, instances).Stop()
-	runJavaTool(t, ".", harness.Holdfast.Path(), "--addr", strings.Join(addrs, ","), "acquire", "--wait", "5", "report")
+	runJavaTool(t, ".", harness.Holdfast.Path(), "--addr", strings.Join(addrs, ","), "acquire", "--lease=30s", "--wait", "5", "report")
 	checkRunsAreApart(t, reportRuns(instances, time.Time{}))
 }
 

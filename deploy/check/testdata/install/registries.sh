@@ -106,7 +106,7 @@ from_image() {
     local run=(chroot --userspec=65532:65532 "$("${buildah[@]}" mount "$(go env GOARCH)")")
     STATE_DIRECTORY=/data "${run[@]}" /bin/holdfastd &>holdfastd.log &
     await_port 7620
-    "${run[@]}" /bin/holdfast acquire image
+    "${run[@]}" /bin/holdfast acquire image --lease 30s
     helm template holdfast --plain-http "$CHART_URL/holdfast" --version "$version" | grep -E "image: \"?$IMAGE:$version"
 }
 

@@ -96,6 +96,8 @@ spec:
         - {name: HOLDFAST_TLS_CERT, value: /etc/holdfast-tls/tls.crt}
         - {name: HOLDFAST_TLS_KEY, value: /etc/holdfast-tls/tls.key}
         - {name: HOLDFAST_TLS_CA, value: /etc/holdfast-tls/ca.crt}
+        {{- else if not (hasKey $env "HOLDFAST_TLS") }}
+        - {name: HOLDFAST_TLS, value: "false"} # lets the CLI in this pod send the auth token to the other nodes
         {{- end }}
         {{- range $variable, $value := $env }}
         {{- if $value }}

@@ -39,7 +39,7 @@ func TestSecretsAtFoundAddresses(t *testing.T) {
 	}{
 		{"ls --http=https://", c.standby.HTTPAddr, c.active.HTTPAddr, c.activeHTTP},
 		{"status --http=https://", c.standby.HTTPAddr, c.active.HTTPAddr, c.activeHTTP},
-		{"acquire k --http=https://", c.active.HTTPAddr, c.active.NativeAddr, c.activeNative},
+		{"acquire k --lease=30s --http=https://", c.active.HTTPAddr, c.active.NativeAddr, c.activeNative},
 		{"ls --tls --addr=", c.active.NativeAddr, c.active.HTTPAddr, c.activeHTTP},
 	} {
 		t.Run(test.command, func(t *testing.T) {

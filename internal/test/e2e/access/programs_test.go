@@ -58,8 +58,8 @@ var asyncio = program{name: "asyncio", command: []string{"python3", "-S", "testd
 var commands = []program{
 	cli("ping", "--addr=", `\bactive\b`, false),
 	cli("ls -o json", "--http=", `^[{\[]`, false),
-	cli("acquire k --shared -v", "--addr=", `^\d+$`, true),
-	cli("acquire k --shared -v", "--addr=https://", `^\d+$`, true),
+	cli("acquire k --lease=30s --shared -v", "--addr=", `^\d+$`, true),
+	cli("acquire k --lease=30s --shared -v", "--addr=https://", `^\d+$`, true),
 	cli("redis-proxy --listen=127.0.0.1:0 -v", "--addr=", `\bconnected\b`, true),
 	cli("watch -o json", "--http=", `(?i)watching|^\{`, true),
 	cli("bench -w closed -c 1 -t 10ms --warmup 0", "--addr=", `^closed `, true),

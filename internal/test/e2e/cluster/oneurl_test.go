@@ -248,7 +248,7 @@ func TestRedirectThatLeadsNowhere(t *testing.T) {
 	}
 	defer wg.Wait()
 
-	for _, args := range [][]string{{"run", "job", "--", "/bin/true"}, {"acquire", "job"}} {
+	for _, args := range [][]string{{"run", "job", "--", "/bin/true"}, {"acquire", "job", "--lease=30s"}} {
 		unlimited := cliCommand(ctx, append([]string{"--addr", standby.nativeAddr()}, args...)...)
 		stderr, _ := unlimited.StderrPipe()
 		if err := unlimited.Start(); err != nil {

@@ -54,7 +54,7 @@ func TestCLIReferenceOutput(t *testing.T) {
 	r.env = append(r.env, "HOLDFAST_ADDRS="+strings.Join(addrs, ","))
 	r.start("holdfast acquire other --lease 10m").expectExit(0) // keeps "locks held" in the plural
 	r.start("holdfast run jobs/report --owner web-3 -- true; holdfast acquire jobs/report --owner web-1 --lease 10m").expectExit(0)
-	r.start("holdfast acquire jobs/report --owner web-2 --wait 30m")
+	r.start("holdfast acquire jobs/report --lease=30s --owner web-2 --wait 30m")
 	for _, page := range cliReferencePages {
 		for _, b := range codeBlocks(t, page) {
 			if b.language == "console" {

@@ -160,7 +160,7 @@ func followLeaderElection(t *testing.T, r *reader) {
 		leader.Signal(syscall.SIGINT)
 		leader.expectExit(0)
 	}
-	r.start("holdfast acquire --try scheduler").expectExit(0)
+	r.start("holdfast acquire --try --lease=30s scheduler").expectExit(0)
 }
 
 func followGPUPool(_ *testing.T, r *reader) {

@@ -206,7 +206,7 @@ func (f *fleet) terminate() {
 			s.expect("stopping")
 		}()
 		s.Wait()
-		f.start("holdfast acquire --try customers/" + customer).expectExit(0)
+		f.start("holdfast acquire --try --lease=30s customers/" + customer).expectExit(0)
 	}
 }
 

@@ -230,7 +230,7 @@ func (s *shellTrial) cancelWait() {
 	p.Signal(syscall.SIGTERM)
 	s.start("holdfast release " + s.key + " " + token).expectExit(0)
 	s.expectEnd(p, false, false)
-	s.start("holdfast acquire --try " + s.key).expectExit(0)
+	s.start("holdfast acquire --try --lease=30s " + s.key).expectExit(0)
 }
 
 func (s *shellTrial) cancelWork() {
@@ -241,6 +241,6 @@ func (s *shellTrial) cancelWork() {
 		return
 	}
 	// If only the shell is signalled, the work continues, and must keep the key.
-	p = s.run("kill $PPID; holdfast acquire " + s.key + " --wait 100ms")
+	p = s.run("kill $PPID; holdfast acquire " + s.key + " --lease=30s --wait 100ms")
 	s.expectEnd(p, false, true)
 }

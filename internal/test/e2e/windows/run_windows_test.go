@@ -106,7 +106,7 @@ func TestExitLeavesADaemonAndNamesIt(t *testing.T) {
 	s := startSpawner(t, "", self, "job")
 	fmt.Fprintln(s.input, "exit")
 	expectExit(t, s.Process, 9, fmt.Sprintf("(pid %d): the lock is not kept", s.pid))
-	expect(t, cli(s.server, "acquire", "k", "--try"), 0, "")
+	expect(t, cli(s.server, "acquire", "k", "--lease=30s", "--try"), 0, "")
 	if s.daemonExitsWithin(time.Second) {
 		t.Error("the daemon was ended")
 	}
@@ -149,7 +149,7 @@ func TestJobEnvironment(t *testing.T) {
 	t.Parallel()
 	const secret = "let-me-in-at-once"
 	s := harness.StartServer(t, harness.Holdfastd, "Holdfast_Auth_Token="+secret)
-	expect(t, cli(s, "acquire", "k"), 125, "auth")
+	expect(t, cli(s, "acquire", "k", "--lease=30s"), 125, "auth")
 	cmd := cli(s, "run", "k", "--", self, "job", "env")
 	cmd.Env = append(cmd.Env, "holdfast_auth_token="+secret, "Holdfast_Cluster_Secret="+secret)
 	if out := expect(t, cmd, 0, "HOLDFAST_KEY=k\n"); strings.Contains(out, secret) {

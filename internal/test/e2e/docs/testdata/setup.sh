@@ -87,7 +87,7 @@ active=$(holdfast status | sed -n 's/^n\(.\) is active.*/\1/p')
 kill -KILL "${nodes[active - 1]}"
 eventually holdfast run jobs/other --wait 1s -- true
 code=0
-holdfast acquire jobs/long --try || code=$?
+holdfast acquire jobs/long --lease 30s --try || code=$?
 ((code == 75))
 : >finish
 wait "$job"

@@ -14,7 +14,7 @@ exits() {
 token=$("$holdfast" acquire cli --slots 3 --value 10.0.0.1:80 --lease 1h)
 slot=$("$holdfast" run cli --try --slots 2 --resize --value 10.0.0.2:80 -- printenv HOLDFAST_SLOT)
 [ "$slot" = 1 ]
-"$holdfast" acquire cli/slot --slots 2 --format env | {
+"$holdfast" acquire cli/slot --lease 30s --slots 2 --format env | {
     eval "$(cat)"
     [ "$HOLDFAST_SLOT" = 0 ]
     exits 0 release "$HOLDFAST_KEY" "$HOLDFAST_FENCING_TOKEN"
@@ -30,6 +30,6 @@ exits 0 extend cli "$token" --lease 1m --at-least
 "$holdfast" show cli -o json | grep -Eq '"lease": *3[0-9]{3}' # most of the hour remains
 exits 0 release cli "$token"
 
-exits 75 run cli --also-key cli/2 -- "$holdfast" acquire cli/2 --try
+exits 75 run cli --also-key cli/2 -- "$holdfast" acquire cli/2 --lease 30s --try
 exits 124 run cli --max-hold 100ms -- sleep 600
 exits 0 run cli --try --release-on-exit -- true

@@ -4,7 +4,7 @@ set -eux
 holdfast=$1
 export HOLDFAST_ADDRS="$2"
 
-grant=$("$holdfast" acquire cli/weights --slots 5 --weight 3 --format env)
+grant=$("$holdfast" acquire cli/weights --lease 30s --slots 5 --weight 3 --format env)
 eval "$grant"
 [ "$HOLDFAST_SLOT" = 0,1,2 ]
 [ "$("$holdfast" run cli/weights --slots 5 --weight 2 -- printenv HOLDFAST_SLOT)" = 3,4 ]

@@ -5,7 +5,7 @@ holdfast=$1
 export HOLDFAST_ADDRS="$2"
 key=cli/slots/$$
 
-first=$("$holdfast" acquire "$key" --slots 2 --owner first)
+first=$("$holdfast" acquire "$key" --lease 30s --slots 2 --owner first)
 "$holdfast" run "$key" --slots 2 --owner second -- true
 "$holdfast" why "$key" | grep -q first
 "$holdfast" release "$key" "$first"

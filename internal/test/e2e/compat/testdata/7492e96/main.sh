@@ -8,7 +8,7 @@ export HOLDFAST_ADDRS="$2" HOLDFAST_AUTH_TOKEN=an-auth-token-for-tests
 [ "$("$holdfast" run cli -- sh -c 'printenv HOLDFAST_AUTH_TOKEN || echo removed')" = removed ]
 
 # --format and --output are the same flag.
-grant=$("$holdfast" acquire cli --try -o env)
+grant=$("$holdfast" acquire cli --lease 30s --try -o env)
 eval "$grant"
 "$holdfast" show cli --format json | grep -Eq "\"token\": *$HOLDFAST_FENCING_TOKEN"
 "$holdfast" release cli "$HOLDFAST_FENCING_TOKEN"

@@ -5,7 +5,7 @@ holdfast=$1
 export HOLDFAST_ADDRS="$2"
 key=cli/list/$$
 
-token=$("$holdfast" acquire "$key")
+token=$("$holdfast" acquire "$key" --lease 30s)
 "$holdfast" list "$key" | grep -q "$key"
 "$holdfast" release "$key" "$token"
 

@@ -12,7 +12,7 @@ exits() {
 }
 
 token=$("$holdfast" acquire cli --lease 1m --owner compat)
-exits 75 acquire cli --try
+exits 75 acquire cli --lease 30s --try
 exits 75 run cli --wait 0 -- true
 exits 0 extend cli "$token" --lease 10m
 exits 0 release cli "$token"
@@ -20,6 +20,6 @@ exits 76 release cli "$token"
 exits 76 extend cli "$token"
 exits 7 run cli --try --lease 15s --kill-after 5s -- sh -c "[ \$HOLDFAST_FENCING_TOKEN -gt $token ] && exit 7"
 
-eval "$("$holdfast" acquire cli --try --shared --format env)"
+eval "$("$holdfast" acquire cli --lease 30s --try --shared --format env)"
 exits 0 run cli --try --shared -- true
 exits 0 release "$HOLDFAST_KEY" "$HOLDFAST_FENCING_TOKEN"
