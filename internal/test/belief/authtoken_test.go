@@ -26,7 +26,7 @@ func TestLockOutlastsTheGraceOfAReplacedToken(t *testing.T) {
 				defer stop()
 				time.Sleep(probesBeginAt)
 				connect := func(token client.Option) *client.Client {
-					return must(client.New([]string{w.nativeAddr(0).String()}, client.WithDialer(w.dialer(w.newHost())), token))
+					return must(client.New([]string{w.nativeAddr(0).String()}, client.WithDialer(w.dialer(w.newHost())), client.WithoutTLS(), token))
 				}
 				current, outdated := connect(client.WithAuthTokenFunc(readToken)), connect(client.WithAuthToken(readToken()))
 				defer current.Close()

@@ -67,7 +67,7 @@ func (w *world) newClient(host int, follow client.Follow, addrs ...string) *clie
 	opts := []client.Option{client.WithDialer(w.countRequests(host, dial)), client.WithFollow(follow), client.WithOwner(fmt.Sprint("c", host))}
 	opts = append(opts, client.WithLogger(slog.New(slog.NewTextHandler(clientLog{w, host}, &slog.HandlerOptions{Level: slog.LevelWarn}))))
 	if token := authTokens[w.setup["auth"]]; token != "" {
-		opts = append(opts, client.WithAuthToken(token))
+		opts = append(opts, client.WithAuthToken(token), client.WithoutTLS())
 	}
 	return must(client.New(addrs, opts...))
 }
