@@ -17,18 +17,19 @@ export class Client {
    * Connects in the background: `ready` waits for that.
    *
    * @param addresses the native addresses of all nodes, "host:port" each, also in one string with commas.
-   * Default: "127.0.0.1:7620"
+   * Without them the client reads the environment, as `fromEnv` does. With them it ignores the environment.
    */
   constructor(addresses?: string | readonly string[], options?: ClientOptions);
 
   /**
    * Creates a client from the variables that the CLI reads: HOLDFAST_ADDRS, HOLDFAST_AUTH_TOKEN, HOLDFAST_AUTH_TOKEN_FILE
-   * and HOLDFAST_TLS*. Options override them. Throws if a variable is invalid. The constructor ignores the environment.
+   * and HOLDFAST_TLS*. Options override them. Throws if a variable is invalid, if HOLDFAST_ADDRS is empty, or if only a
+   * lookalike such as HOLDFAST_URL is set. Without any of them, the address is 127.0.0.1:7620.
    * The files of the auth token, the client certificate and its key are read again for each connection.
    */
   static fromEnv(options?: ClientOptions & { addresses?: string | readonly string[] | undefined }): Client;
 
-  /** Takes the lock on `key`, waiting in line for it. Rejects with NOT_ACQUIRED after `waitMs`. */
+  /** Takes the lock on `key`, waiting in line for it. It is extended unless `leaseMs` is set. Rejects with NOT_ACQUIRED after `waitMs`. */
   acquire(key: string, options?: AcquireOptions): Promise<Lock>;
 
   /** Takes the lock on `key` if it is free now; else resolves with null, as it does if the grant ended before it arrived. */
@@ -53,7 +54,7 @@ export class Client {
    *
    * A holder that uses another client is not notified, and would not know of a shorter lease: `extendAtLeast` avoids that.
    *
-   * @param leaseMs default: the server's
+   * @param leaseMs default: the server's, and then it never shortens the lease
    */
   extend(key: string, token: number, leaseMs?: number, options?: { signal?: AbortSignal | undefined }): Promise<number>;
 
@@ -64,12 +65,13 @@ export class Client {
   extendAtLeast(key: string, token: number, leaseMs?: number, options?: { signal?: AbortSignal | undefined }): Promise<number>;
 
   /**
-   * Runs `work` while it holds the lock on `key`, and releases it afterwards, also if `work` throws. Resolves with what
-   * `work` returns; rejects with LOST if the lock ended before `work` did. Whatever may only run under the lock should end
+   * Runs `work` while it holds and extends the lock on `key`, and releases it afterwards, also if `work` throws. Resolves with
+   * what `work` returns; rejects with LOST if the lock ended before `work` did. Whatever may only run under the lock should end
    * with `lock.signal`, which also aborts with the signal of the options.
    *
    * If only the release fails, it still resolves: the client emits "abandoned", and the lease ends the lock. An error of `work`
-   * takes precedence over a loss, but one whose `cause` is the reason of `lock.signal` is replaced by that reason.
+   * takes precedence over a loss, but one whose `cause` is the reason of `lock.signal` is replaced by that reason. A failed
+   * release, and a loss that it does not reject with, emit a process warning named HoldfastWarning.
    *
    * A generator function as `work` is a TypeError. An iterator that `work` returns runs without the lock.
    */
@@ -142,7 +144,7 @@ export {}; // keeps those two private
  * is only this lock's LOST, or an AbortError caused by that, the outcome is "lost". It also rejects for invalid arguments,
  * refusals such as UNAUTHORIZED and MISMATCH, and if the client is closed or the signal aborts before `work` starts.
  *
- * "unavailable", "lost" and a failed release each emit a process warning named HoldfastWarning.
+ * "unavailable", every loss and a failed release each emit a process warning named HoldfastWarning.
  *
  * @param client may come from another copy of this package, but cannot be a mock
  */
@@ -197,7 +199,10 @@ export class Lock {
   /** All its numbers in ascending order, one for each unit of its weight. Empty if `slot` is null. */
   readonly slotNumbers: readonly number[];
 
-  /** Whether the lock is surely held, by this machine's monotonic clock. */
+  /**
+   * Whether the lock is surely held, by this machine's monotonic clock. If extensions fail, the lock counts as lost a sixth of
+   * the lease (at most 5 s) before that ends, so that the work can stop in time.
+   */
   get held(): boolean;
 
   /** For how long the lock is surely held if nothing is done; 0 once it has ended. */
@@ -214,7 +219,7 @@ export class Lock {
    * Sets the lease to `leaseMs` from now, longer or shorter. `remainingMs` may then be less than that, if an earlier, shorter
    * extension went unanswered and may yet shorten the lease.
    *
-   * @param leaseMs default: the server's
+   * @param leaseMs default: the server's, and then it never shortens the lease
    */
   extend(leaseMs?: number, options?: { signal?: AbortSignal | undefined }): Promise<void>;
 
@@ -267,13 +272,16 @@ export interface Holders extends ReadonlyArray<Holder> {
 }
 
 export interface AcquireOptions {
-  /** After it the server takes the key back by itself. Default: the server's, 30,000 if it is not set there. */
+  /** After it, without an extension, the server takes the key back by itself. Default: the server's, 30,000 if it is not set there. */
   leaseMs?: number | undefined;
   /** The longest wait in line; 0 = take it now or not at all. Default: no bound. */
   waitMs?: number | undefined;
-  /** Extends the lock in the background at each third of its lease. Default: false; `lead`: true. */
+  /**
+   * Extends the lock in the background at each third of its lease, without keeping the process alive. Default: true, but
+   * false if `acquire`, `tryAcquire` or `acquireAll` gets a `leaseMs`.
+   */
   autoExtend?: boolean | undefined;
-  /** The longest hold with `autoExtend`; then the lock is lost and released. Default: 24 hours; `lead`: no bound. */
+  /** The longest hold of an extended lock; then the lock is lost and released. Default: 24 hours; `lead`: no bound. */
   maxHoldMs?: number | undefined;
   /** A read lock: any number of shared holders, never beside an exclusive one. Default: false. */
   shared?: boolean | undefined;
@@ -306,7 +314,8 @@ export interface AcquireOptions {
   onContended?: ((lock: Lock, waiters: number) => unknown) | undefined;
   /**
    * 16 random bytes that name the attempt: whoever repeats an acquire of the key with the same ticket gets the same grant, or
-   * keeps the same place in line, in another process too. Default: fresh ones for each call.
+   * keeps the same place in line, in another process too. Default: fresh ones for each call. With `acquire` and
+   * `tryAcquire` it needs `leaseMs` or `autoExtend`.
    *
    * Such a grant is never released in the background, because a later call may hold it. After a failed acquire, a loss or
    * `maxHoldMs`, the key can stay held until its lease ends.
@@ -327,7 +336,10 @@ export interface ClientOptions {
   owner?: string | undefined;
   /** The secret that the nodes ask for. */
   authToken?: string | undefined;
-  /** TLS with the certificates that Node trusts, or the options of Node's `tls.connect`, such as `ca`, `cert` and `key`. */
+  /**
+   * TLS with the certificates that Node trusts, or the options of Node's `tls.connect`, such as `ca`, `cert` and `key`; false
+   * for none. Default: TLS if there is an auth token, except to a loopback address.
+   */
   tls?: boolean | object | undefined;
   /** Between two attempts to connect, give or take 20 %; the first after a random 0 to half of it. Default: 3,000. */
   reconnectMs?: number | undefined;
@@ -365,7 +377,10 @@ export interface ClientEvents {
   disconnect: { address: string; node: string; error: Error };
   /** Another node is the active. */
   active: { node: string };
-  /** A lock was lost. It is not emitted if only the release finds that out. */
+  /**
+   * A lock was lost. It is not emitted if only the release finds that out. Without a listener or `onLost`, the loss of a lock
+   * that the program releases itself is a process warning.
+   */
   lost: HoldfastError;
   /** A lock that nobody wants any more could not be given back: its lease will end it. */
   abandoned: Error;

@@ -7,7 +7,7 @@ import { Client, tryWithLock } from "../../clients/js/src/index.js";
 
 const client = Client.fromEnv(process.argv.length > 2 ? { addresses: process.argv.slice(2) } : {});
 
-const result = await tryWithLock(client, "reports/daily", { leaseMs: 30_000, waitMs: 10_000 }, async (lock) => {
+const result = await tryWithLock(client, "reports/daily", { waitMs: 10_000 }, async (lock) => {
   // Work here, ending with lock.signal, and pass lock.token to whatever the lock protects.
   console.log(`writing the report, with fencing token ${lock.token}`);
 });

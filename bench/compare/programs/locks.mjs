@@ -17,7 +17,7 @@ const LIBRARIES = {
     const client = new Client(address);
     return {
       async cycle(key) {
-        const lock = await client.acquire(key, { leaseMs: LEASE_MS });
+        const lock = await client.acquire(key, { leaseMs: LEASE_MS, autoExtend: true });
         await lock.release();
       },
       close: () => client.close(),

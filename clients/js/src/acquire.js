@@ -1,6 +1,7 @@
 import { now, runningTime } from "./clock.js";
 import { closedError, HoldfastError, lostError, serverError } from "./errors.js";
 import { Hold } from "./hold.js";
+import { stopMs } from "./lease.js";
 import { newTicket } from "./ticket.js";
 import { Retry, Trip, UNAVAILABLE } from "./trip.js";
 import { BOUND, CONTENDED, RESIZE, RETRY, SHARED, TRY, VALUE, WEIGHT } from "./wire.js";
@@ -192,7 +193,7 @@ class Acquisition {
       return new Retry(answer);
     }
     this.#open = null;
-    const valid = token <= Number.MAX_SAFE_INTEGER && !unconfirmed && heard < since + leaseMs;
+    const valid = token <= Number.MAX_SAFE_INTEGER && !unconfirmed && !this.#isOver(leaseMs, since + leaseMs - heard);
     const admitted = valid && this.#core.byKey.displace(this.#order, Number(token), since);
     if (admitted) return new Hold(this.#core, this.#order, this.#request, { ...answer, reply });
     this.#core.decline(this.#request, token, connection);
@@ -202,6 +203,17 @@ class Acquisition {
     const reason = valid ? "denied" : unconfirmed ? "disconnected" : "expired";
     const cause = lostError(key, Number(token), reason);
     return new HoldfastError("NOT_ACQUIRED", `"${key}" not acquired: ${EARLY_LOSSES[reason]} before the grant arrived`, { cause, key });
+  }
+
+  /**
+   * Whether a grant would count as expired at once.
+   *
+   * @param {number} leaseMs
+   * @param {number} leftMs of it on arrival
+   */
+  #isOver(leaseMs, leftMs) {
+    const { autoExtend, maxHoldMs } = this.#order;
+    return leftMs <= 0 || (autoExtend && leftMs <= stopMs(leaseMs) && leftMs < maxHoldMs);
   }
 
   /**

@@ -67,7 +67,7 @@ async function gather(core, orders, deadline) {
   try {
     for (const order of orders) {
       const waitMs = Math.max(Math.ceil(deadline - runningTime()), 0);
-      holds.set(order, await acquire(core, { ...order, waitMs, autoExtend: true, onLost: undefined }));
+      holds.set(order, await acquire(core, { ...order, waitMs, gathering: true, onLost: undefined }));
     }
   } catch (error) {
     await abandon();

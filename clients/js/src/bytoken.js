@@ -44,11 +44,12 @@ export async function extend(core, grant, { leaseMs, atLeast, signal }) {
     await Promise.all(handles.map((hold) => hold.extend(leaseMs, signal, { atLeast, deadline })));
     return Math.floor(Math.min(...handles.map((hold) => hold.until)) - began);
   }
+  const options = atLeast || !leaseMs ? AT_LEAST : 0;
   const trip = new Trip(core, { signal, deadline, patient: true, urgent: true });
   try {
     const reply = await trip.repeat((connection) => {
       /** @type {import("./wire.js").Request} */
-      const request = { op: "E", key, token, leaseMs: core.floors.clamp(token, leaseMs, connection), options: atLeast ? AT_LEAST : 0 };
+      const request = { op: "E", key, token, leaseMs: core.floors.clamp(token, leaseMs, connection), options };
       return trip.response(connection, connection.send(request, () => {}));
     });
     if (reply.status !== "E") throw lostError(key, Number(token), "denied");

@@ -2,6 +2,7 @@
 // stand still while a machine is suspended, never while a process is stopped.
 
 import { AsyncResource } from "node:async_hooks";
+import { Registry } from "./registry.js";
 import { afterPoll, LONGEST_TIMEOUT, runtime } from "./runtime.js";
 
 export const now = () => runtime.now();
@@ -143,19 +144,52 @@ export class Pauses {
   }
 }
 
+/** Longer than many locks are held. */
+const START_DELAY_MS = 50;
+
+/** Starts the timers of distant alarms a little later, from one timer of its own. An alarm that is cancelled by then needs none. */
+export class AlarmStarter {
+  /** @type {Registry<() => void, () => void>} */
+  #waiting = new Registry();
+  #scheduled = false;
+
+  /**
+   * @param {() => void} start
+   * @returns {() => void} what cancels it
+   */
+  add(start) {
+    this.#waiting.set(start, start);
+    if (!this.#scheduled) afterDetached(START_DELAY_MS, this.#startAll);
+    this.#scheduled = true;
+    return () => this.#waiting.delete(start);
+  }
+
+  // Not a closure of `add`, which would keep that caller's alarm alive.
+  #startAll = () => {
+    this.#scheduled = false;
+    for (const start of this.#waiting.values()) start();
+    this.#waiting.clear();
+  };
+}
+
 /**
  * One moment at which something is due, which can be moved. It keeps the asynchronous context in which it was made, not that
  * of the caller who has moved it.
  */
 export class Alarm {
   #ring;
+  #starter;
   #scope = captureContext();
   #at = Infinity;
   #cancel = () => {};
 
-  /** @param {(due: number) => void} ring */
-  constructor(ring) {
+  /**
+   * @param {(due: number) => void} ring
+   * @param {AlarmStarter} [starter]
+   */
+  constructor(ring, starter) {
     this.#ring = ring;
+    this.#starter = starter;
   }
 
   /** @param {number} at on the clock of now(); Infinity = never */
@@ -164,6 +198,12 @@ export class Alarm {
     this.#cancel();
     this.#at = at;
     if (at === Infinity) return;
+    if (this.#starter && at - now() > 2 * START_DELAY_MS) this.#cancel = this.#starter.add(() => this.#start(at));
+    else this.#start(at);
+  }
+
+  /** @param {number} at */
+  #start(at) {
     this.#cancel = this.#scope.runInAsyncScope(() => countDown((time) => at - time, () => {
       this.#at = Infinity;
       this.#ring(at);

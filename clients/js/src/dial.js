@@ -5,6 +5,7 @@ import { serverError, tooOldError } from "./errors.js";
 import { identityOf } from "./identity.js";
 import { watchHandshake } from "./slowlinks.js";
 import { connectTls } from "./tls.js";
+import { tlsFor } from "./tokentls.js";
 import { ANSWERS_CHALLENGES, BASELINE, encodeRequest, DETAILS, EPOCHS, HELLO_ID, LIST_NODES, ReplyReader, VERSION } from "./wire.js";
 
 /** Bounds dialling, the TLS handshake and the hello together. */
@@ -39,7 +40,8 @@ const SOFTWARE = "holdfast-js/0.3.0"; // tools/version.sh writes the version
  */
 export function dial(address, settings, { onSocket, onResolved, isIdle, refusal, slowLinks }) {
   return new Promise((resolve, reject) => {
-    const { socket, verify } = open(address, settings);
+    const tls = tlsFor(settings, address.host);
+    const { socket, verify } = open(address, tls);
     const reader = new ReplyReader();
     let sent = 0;
     let authToken = "";
@@ -62,12 +64,12 @@ export function dial(address, settings, { onSocket, onResolved, isIdle, refusal,
 
     socket.unref(); // what keeps the process alive is a call under way: see core.js
     socket.once("connect", () => socket.unref()); // for each further address of a name Node makes a new, referenced handle
-    if (settings.tls && slowLinks) socket.once("connect", () => watchHandshake(socket, address.name, slowLinks));
+    if (tls && slowLinks) socket.once("connect", () => watchHandshake(socket, address.name, slowLinks));
     socket.once("lookup", (error) => error || onResolved?.());
     socket.once("end", () => socket.destroy()); // after a reset, Bun may never emit "close"
     socket.setNoDelay(true);
     socket.setKeepAlive(true, settings.pingIntervalMs);
-    socket.once(settings.tls ? "secureConnect" : "connect", () => {
+    socket.once(tls ? "secureConnect" : "connect", () => {
       const error = verify?.();
       if (error) return fail(error);
       authToken = settings.authToken();
@@ -96,20 +98,20 @@ export function dial(address, settings, { onSocket, onResolved, isIdle, refusal,
       }
     };
     socket.on("data", (chunk) => reader.push(chunk)); // it stays, so that nothing is missed before the connection starts
-    socket.on("data", onData).on("close", onClose).on("error", (error) => fail(explained(error)));
+    socket.on("data", onData).on("close", onClose).on("error", (error) => fail(explained(error, settings.tokenTlsAdvice)));
   });
 }
 
 /**
  * @param {import("./options.js").Address} address
- * @param {import("./options.js").Settings} settings
+ * @param {Record<string, any> | null} tls
  * @returns {{ socket: import("node:net").Socket, verify?: () => unknown }}
  */
-function open({ host, port, ip }, settings) {
+function open({ host, port, ip }, tls) {
   const onread = reuseReadBuffer((chunk) => opened.socket.emit("data", chunk));
   // Node 18 would only try the first address of a name: "localhost" may be ::1 there, and the node on 127.0.0.1.
   const options = { host: ip ?? host, port, autoSelectFamily: true, autoSelectFamilyAttemptTimeout: 1000, onread };
-  const opened = settings.tls ? connectTls(host, settings.tls, options) : { socket: net.connect(options) };
+  const opened = tls ? connectTls(host, tls, options) : { socket: net.connect(options) };
   return opened;
 }
 
@@ -144,10 +146,13 @@ function httpError(answer) {
   return Object.assign(new Error(`this is an HTTP port; ${port}`), { code: HTTP_PORT });
 }
 
-/** @param {Error & { code?: string }} error */
-function explained(error) {
+/**
+ * @param {Error & { code?: string }} error
+ * @param {string} advice
+ */
+function explained(error, advice) {
   if (error.code !== "ERR_SSL_WRONG_VERSION_NUMBER") return error;
-  return new Error("this port does not speak TLS", { cause: error }); // OpenSSL names the line of its source
+  return new Error(`this port does not speak TLS${advice && ` (${advice})`}`, { cause: error }); // OpenSSL names the line of its source
 }
 
 /** @param {import("./wire.js").Reply} reply */

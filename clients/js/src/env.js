@@ -5,7 +5,9 @@ import { readFileSync, statSync } from "node:fs";
 import net from "node:net";
 import { resolve as resolvePath } from "node:path";
 import tls from "node:tls";
-import { DEFAULT_PORT, invalid, MAX_ADDRESSES, MAX_AUTH_BYTES, parseAddress, refuseLogin, RELOAD_TOKEN } from "./options.js";
+import {
+  DEFAULT_PORT, invalid, MAX_ADDRESSES, MAX_AUTH_BYTES, parseAddress, refuseLogin, RELOAD_TOKEN, TLS_UNSET_IN_ENV,
+} from "./options.js";
 import { RELOAD_KEY_PAIR } from "./tls.js";
 
 /** @typedef {Record<string, string | undefined>} Env */
@@ -29,12 +31,13 @@ const trim = (text = "") => text.replace(/^[\s\u0085\u200b]+|[\s\u0085\u200b]+$/
 export function withEnv(env, given) {
   const { addresses = readAddresses(env) } = given;
   const auth = given.authToken === undefined ? readAuthOptions(env) : {};
-  return { ...given, addresses, ...auth, tls: readTls(env, given.tls) };
+  const option = readTls(env, given.tls);
+  return { ...given, addresses, ...auth, ...(option === undefined ? { [TLS_UNSET_IN_ENV]: true } : { tls: option }) };
 }
 
 /**
  * @param {Env} env
- * @returns {string[] | undefined} undefined: the default
+ * @returns {string[]}
  */
 function readAddresses(env) {
   const list = trim(env.HOLDFAST_ADDRS);
@@ -42,8 +45,8 @@ function readAddresses(env) {
     // The CLI would use these, and its locks would be on another server than the default one.
     const other = ["HOLDFAST_HTTP_ADDRS", "HOLDFAST_ADDR"].find((name) => trim(env[name]));
     if (other) throw invalid("HOLDFAST_ADDRS", `not set, and this client does not read ${other}`);
-    warnOfFallback(env);
-    return undefined;
+    refuseFallback(env);
+    return [`${LOOPBACK}:${DEFAULT_PORT}`];
   }
   refuseLogin("HOLDFAST_ADDRS", list);
   const names = new Set(list.split(/[,\s\u0085\u200b]/).filter(Boolean).map(readAddress));
@@ -52,24 +55,23 @@ function readAddresses(env) {
 }
 
 /**
- * Warns about each variable that suggests that another server than the default one was meant.
+ * Throws if a variable suggests that another server than the default one was meant.
  *
  * @param {Env} env
  */
-function warnOfFallback(env) {
-  /** @param {string} problem */
-  const warn = (problem) =>
-    process.emitWarning(`${problem}, so this machine (${LOOPBACK}:${DEFAULT_PORT}) is used: list the nodes in HOLDFAST_ADDRS`, "HoldfastWarning");
+function refuseFallback(env) {
+  const advice = `list the nodes in HOLDFAST_ADDRS, or unset it to use this machine (${LOOPBACK}:${DEFAULT_PORT})`;
   for (const name of ["HOLDFAST_ADDRS", "HOLDFAST_HTTP_ADDRS", "HOLDFAST_ADDR"]) {
-    if (env[name] !== undefined) warn(`${name} is set but empty`);
+    if (env[name] !== undefined) throw invalid(name, `set but empty; ${advice}`);
   }
   for (const guess of GUESSES.split(" ")) {
+    let value = "";
     try {
-      const value = trim(env[`HOLDFAST_${guess}`]);
-      if (value && !DEFAULT_LISTENER.test(value)) warn(`HOLDFAST_${guess} is ignored`);
+      value = trim(env[`HOLDFAST_${guess}`]);
     } catch {
       // Deno throws for a variable that --allow-env does not list.
     }
+    if (value && !DEFAULT_LISTENER.test(value)) throw invalid(`HOLDFAST_${guess}`, `set, but no client reads it; ${advice}`);
   }
 }
 
@@ -142,7 +144,7 @@ function checkToken(name, token) {
  *
  * @param {Env} env
  * @param {any} given the option
- * @returns {unknown} the option
+ * @returns {unknown} the option; undefined if TLS is neither on nor off
  */
 function readTls(env, given) {
   if (given !== undefined && given !== true && !(given && typeof given === "object")) return given; // false, or invalid
@@ -155,13 +157,15 @@ function readTls(env, given) {
     if (!net.isIP(name)) options.servername = name;
     else options.checkServerIdentity ??= (/** @type {string} */ _, /** @type {object} */ cert) => tls.checkServerIdentity(name, cert);
   }
-  return given || readSwitch(env.HOLDFAST_TLS) || Object.keys(options).length > 0 ? options : false;
+  const on = given || readSwitch(env.HOLDFAST_TLS);
+  return on || Object.keys(options).length > 0 ? options : on;
 }
 
 /** @param {string | undefined} value of HOLDFAST_TLS */
 function readSwitch(value) {
   if (/^(true|yes|on|1|t|y)$/i.test(trim(value))) return true;
-  if (!value || /^(false|no|off|0|f|n)$/i.test(trim(value))) return false;
+  if (!value) return undefined;
+  if (/^(false|no|off|0|f|n)$/i.test(trim(value))) return false;
   throw invalid("HOLDFAST_TLS", `${JSON.stringify(value)}; must be true or false`);
 }
 

@@ -5,6 +5,7 @@ import { Lease } from "./lease.js";
 import { Lock } from "./lock.js";
 import { defer } from "./runtime.js";
 import { decision, NO_ACTIVE_MS, RETRY_MS, TRY_MS, Trip } from "./trip.js";
+import { warn } from "./warn.js";
 import { AT_LEAST, FIND_ONLY, RETRY, slotNumbersOf, TRY } from "./wire.js";
 
 /** @typedef {import("./binding.js").Binding} Binding */
@@ -44,7 +45,7 @@ export class Hold {
   #grantedOn;
   #renewing = false;
   #nextRenewal = 0; // the earliest start of a renewal after one has failed
-  #alarm = new Alarm(() => this.#tend());
+  #alarm;
   /** @type {Binding | null} */
   #binding = null; // of a bound lock
   /**
@@ -79,13 +80,14 @@ export class Hold {
   constructor(core, order, request, { connection, reply, since, heard }) {
     const { token = 0n, leaseMs = 0 } = reply;
     this.#core = core;
+    this.#alarm = new Alarm(() => this.#tend(), core.alarmStarter);
     this.#order = order;
     this.#request = request;
     this.#token = token;
     this.received = heard;
     this.slot = reply.slot ?? null;
     this.slotNumbers = slotNumbersOf(reply);
-    this.#lease = new Lease(since, leaseMs, heard + order.maxHoldMs);
+    this.#lease = new Lease(since, leaseMs, heard + order.maxHoldMs, order.autoExtend);
     this.#grantedOn = connection;
     this.#carriers = this.#tied ? new Set([connection]) : null;
     if (order.bound) this.#bind(connection.binding, reply.epoch);
@@ -133,7 +135,7 @@ export class Hold {
   /** Looks at the clock itself, which tells the truth also after a turn of the event loop that took too long. */
   get held() {
     if (this.#over) return false;
-    if (now() >= this.until) this.#expire();
+    if (now() >= this.#lease.heldUntil) this.#expire();
     else if (this.#core.drained) this.lose("closed");
     else if (this.#binding?.lapsed) this.loseAndRelease("disconnected");
     return !this.#over;
@@ -165,8 +167,14 @@ export class Hold {
   // Its end.
 
   #expire() {
-    if (this.#lease.final) this.loseAndRelease("max-hold");
-    else this.lose("expired");
+    if (this.#lease.final) return this.loseAndRelease("max-hold");
+    if (this.#order.autoExtend) this.#core.awaitStop(this);
+    this.lose("expired");
+  }
+
+  /** Whether it has expired here, and the program has not released it since. The server may still hold it. */
+  get #awaitsRelease() {
+    return this.#error?.reason === "expired" && !this.#release;
   }
 
   get roster() {
@@ -205,9 +213,10 @@ export class Hold {
     const error = lostError(this.key, this.token, reason, advice);
     this.lost = reason !== "closed";
     this.#end(error);
-    this.#core.tell("lost", error);
-    const { onLost } = this.#order;
+    const heard = this.#core.tell("lost", error);
+    const { onLost, block, gathering } = this.#order;
     if (onLost) defer(() => onLost(error));
+    else if (this.lost && !heard && !block && !gathering) warn(error.message); // it may never be released
   }
 
   /** @param {HoldfastError | null} error null: released */
@@ -240,6 +249,7 @@ export class Hold {
 
   /** Releases the lock in the background, also while the client closes. */
   abandon() {
+    if (this.#awaitsRelease) this.release().catch(() => {});
     if (this.#over) return;
     this.#end(null);
     this.#core.decline(this.#request, this.#token, this.#grantedOn);
@@ -248,6 +258,7 @@ export class Hold {
   async #giveUp() {
     const { key, token } = this;
     if (this.#error?.code === "LOST") {
+      this.#core.stopping.delete(this);
       // By the server's clock it may be held for a little longer.
       if (this.#error.reason === "expired") this.#core.giveBack(this.#request, this.#token);
       throw this.#error;
@@ -281,7 +292,7 @@ export class Hold {
   // Renewal: automatic extension and reattachment.
 
   /**
-   * Replaces the options that do not reach the server: automatic extension and onLost.
+   * Replaces the options that do not reach the server: gathering and onLost.
    *
    * @param {import("./options.js").Order} order
    */
@@ -291,7 +302,7 @@ export class Hold {
   }
 
   get #extendAt() {
-    return this.#order.autoExtend ? this.#lease.renewAt : Infinity;
+    return this.#order.autoExtend || this.#order.gathering ? this.#lease.renewAt : Infinity;
   }
 
   get #renewAt() {
@@ -299,7 +310,7 @@ export class Hold {
   }
 
   #arm() {
-    if (!this.#over) this.#alarm.set(Math.min(this.until, this.#renewAt));
+    if (!this.#over) this.#alarm.set(Math.min(this.#lease.heldUntil, this.#renewAt));
   }
 
   #tend() {
@@ -311,7 +322,8 @@ export class Hold {
   /** Tries for a limited time, so that nothing is left of a lock that ends during an outage. */
   async #renew() {
     const began = now();
-    const trip = new Trip(this.#core, { until: Math.min(this.until, began + NO_ACTIVE_MS), patient: true, urgent: true, background: true });
+    const until = Math.min(this.#lease.heldUntil, began + NO_ACTIVE_MS);
+    const trip = new Trip(this.#core, { until, patient: true, urgent: true, background: true });
     trip.tryMs = Math.min(Math.max(this.#lease.lengthMs / 6, LEAST_TRY_MS), TRY_MS); // it need not double: late responses count
     this.#renewing = true;
     try {
@@ -354,21 +366,21 @@ export class Hold {
   }
 
   /**
-   * @param {number} leaseMs
+   * @param {number} leaseMs 0 = at least the server's default, this once
    * @param {AbortSignal | undefined} signal
    * @param {{ atLeast?: boolean, deadline?: number }} how atLeast: never shorten; deadline: when to stop retrying, in running time
    */
   async extend(leaseMs, signal, { atLeast = false, deadline = Infinity } = {}) {
     if (!this.held) throw this.ended;
-    const trip = new Trip(this.#core, { signal, until: this.until, deadline, patient: true, urgent: true });
+    const trip = new Trip(this.#core, { signal, until: this.#lease.heldUntil, deadline, patient: true, urgent: true });
     /** @type {boolean | undefined} */
     let shorten; // decided once, because the first try caps `until`
     try {
       await trip.repeat((connection) => {
         if (!this.held) throw this.ended;
-        shorten ??= !atLeast && now() + (leaseMs || connection.welcome.defaultLeaseMs || 0) < this.until;
+        shorten ??= !atLeast && leaseMs > 0 && now() + leaseMs < this.until;
         const call = this.#sendExtension(connection, leaseMs, shorten);
-        trip.until = this.until;
+        trip.until = this.#lease.heldUntil;
         return trip.response(connection, call);
       });
     } catch (error) {
@@ -377,7 +389,7 @@ export class Hold {
       trip.end();
     }
     if (!this.held) throw this.ended;
-    this.#request = { ...this.#request, leaseMs };
+    if (leaseMs > 0) this.#request = { ...this.#request, leaseMs };
   }
 
   /**
@@ -412,6 +424,7 @@ export class Hold {
   #extended({ connection, reply }, drops) {
     if (reply?.status === "N") this.#denied();
     if (reply?.status !== "E") return;
+    if (this.#order.autoExtend && this.#awaitsRelease) return; // its work may still be stopping
     if (!this.#over) this.#confirmMove(connection, drops, reply.epoch);
     else if (this.ended?.code === "LOST") this.#core.giveBack(this.#request, this.#token); // the server has extended it
   }

@@ -8,6 +8,18 @@
 // - A response raises `until` to the sending of its request plus its limit: the shortest of its own length and those of
 //   all plain extensions that were unanswered at any time since.
 // - A request whose connection dropped, or that is in doubt, stays unanswered for ever.
+//
+// An extended lock counts as lost at `heldUntil`, a little before `until`, so that its holder can stop while it still has
+// the key.
+
+const MAX_STOP_MS = 5000;
+
+/**
+ * How long before the end of a lease an extended lock counts as lost.
+ *
+ * @param {number} lengthMs
+ */
+export const stopMs = (lengthMs) => Math.min(lengthMs / 6, MAX_STOP_MS);
 
 /**
  * One sending of an extension.
@@ -22,17 +34,30 @@ export class Lease {
   /** @type {Extension[]} */
   #inFlight = [];
   #droppedMs = Infinity; // the shortest plain extension that will never be answered
+  #extended;
 
   /**
    * @param {number} start
    * @param {number} lengthMs
    * @param {number} maxUntil the end of the longest hold
+   * @param {boolean} extended
    */
-  constructor(start, lengthMs, maxUntil) {
+  constructor(start, lengthMs, maxUntil, extended) {
     this.until = Math.min(start + lengthMs, maxUntil);
     /** The length that sets the renewal margin. */
     this.lengthMs = lengthMs;
     this.maxUntil = maxUntil;
+    this.#extended = extended;
+    this.heldUntil = this.#noticeAt;
+  }
+
+  /**
+   * It goes by the same length as `renewAt`, so a renewal is always due first.
+   *
+   * @returns {number}
+   */
+  get #noticeAt() {
+    return this.#extended && !this.final ? this.until - stopMs(this.lengthMs) : this.until;
   }
 
   /** Whether it has reached the end of the longest hold. */
@@ -77,6 +102,7 @@ export class Lease {
     if (time + extension.capMs < this.until) {
       this.until = time + lengthMs;
       this.lengthMs = lengthMs;
+      this.heldUntil = this.#noticeAt;
     }
     return extension;
   }
@@ -96,6 +122,7 @@ export class Lease {
       // A response that gains nothing keeps the renewal margin, unless renewal was due: it would be repeated at once.
       if (sent + lengthMs >= this.until || sent >= this.renewAt) this.lengthMs = lengthMs;
       this.until = Math.min(Math.max(this.until, sent + lengthMs), this.maxUntil);
+      this.heldUntil = Math.max(this.heldUntil, this.#noticeAt); // a late response with a long lease must not end the lock
     }
   }
 }

@@ -35,7 +35,7 @@ export class Lock {
   /**
    * Sets the lease to `leaseMs` from now, longer or shorter.
    *
-   * @param {number} [leaseMs] default: the server's
+   * @param {number} [leaseMs] default: at least the server's
    * @param {{ signal?: AbortSignal }} [options]
    */
   async extend(leaseMs, options) {

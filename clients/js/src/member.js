@@ -5,6 +5,7 @@ import { dialOverlapping } from "./overlap.js";
 import { redial } from "./redial.js";
 import { Relocator } from "./relocate.js";
 import { seekSuccessor } from "./succession.js";
+import { tlsFor } from "./tokentls.js";
 
 /**
  * An address that nodes name, but which cannot be reached, is not dialled more often than this; it is also how long a
@@ -144,7 +145,7 @@ export class Member {
 
   #connect() {
     return dialOverlapping((attempt) => this.#dial(attempt), {
-      usesTls: Boolean(this.#settings.tls),
+      usesTls: Boolean(tlsFor(this.#settings, this.address.host)),
       onStart: (abort) => (this.#abort = abort),
       isUrgent: () => !this.#spare && this.#roster.urgentWaiters > 0 && !this.#roster.slowLinks.has(this.address.name),
       onFailure: (error) => this.#roster.attemptFailed(this, error),

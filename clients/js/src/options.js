@@ -10,6 +10,8 @@ export const MAX_ADDRESSES = 64;
 export const MAX_AUTH_BYTES = 4096; // a hello with the longest owner stays well within one frame
 /** The key of an internal option: a function that reads the auth token from its file again. */
 export const RELOAD_TOKEN = Symbol("reload the auth token");
+/** The key of an internal option: the others come from the environment, and leave TLS neither on nor off. */
+export const TLS_UNSET_IN_ENV = Symbol("HOLDFAST_TLS is not set");
 const DAY_MS = 86_400_000;
 const U32 = 2 ** 32 - 1;
 
@@ -34,7 +36,8 @@ const TRY_OPTIONS = [...ACQUIRE_OPTIONS, "holdAtLeastMs"];
  * @property {Address[]} addresses
  * @property {string} owner
  * @property {() => string} authToken returns the current one
- * @property {Record<string, any> | null} tls
+ * @property {Record<string, any> | null} tls for every address
+ * @property {string} tokenTlsAdvice empty unless TLS is neither on nor off and there is an auth token, which a reload never empties
  * @property {number} reconnectMs
  * @property {number} releaseRetryMs
  * @property {number} pingIntervalMs
@@ -144,16 +147,18 @@ export function readClientOptions(addresses, given) {
   const options = checkNames(given, CLIENT_OPTIONS);
   const { tls = false, follow = "any" } = options;
   if (typeof tls !== "boolean" && (typeof tls !== "object" || tls === null)) {
-    throw invalid("tls", `${show(tls)}; must be true, or the options of tls.connect`, TypeError);
+    throw invalid("tls", `${show(tls)}; must be true, false or the options of tls.connect`, TypeError);
   }
   if (follow !== "any" && follow !== "configured") throw invalid("follow", `${show(follow)}; must be "any" or "configured"`);
   const authToken = readTyped(options, "authToken", "string", "");
   if (Buffer.byteLength(authToken) > MAX_AUTH_BYTES) throw invalid("authToken", `must be at most ${MAX_AUTH_BYTES} bytes`);
+  const off = TLS_UNSET_IN_ENV in options ? "set HOLDFAST_TLS=false" : "pass tls: false";
   return {
     addresses: readAddresses(addresses),
     owner: checkText("owner", readTyped(options, "owner", "string", defaultOwner()), 0, MAX_OWNER_BYTES),
     authToken: /** @type {any} */ (options)[RELOAD_TOKEN] ?? (() => authToken),
     tls: tls === true ? {} : tls || null,
+    tokenTlsAdvice: authToken && options.tls === undefined ? `TLS is used because of the auth token; to send it in clear text, ${off}` : "",
     reconnectMs: readNumber(options, "reconnectMs", 1, DAY_MS, 3000),
     releaseRetryMs: readNumber(options, "releaseRetryMs", 1, DAY_MS, 5000),
     pingIntervalMs: readNumber(options, "pingIntervalMs", 1, DAY_MS, 5000),
@@ -322,6 +327,8 @@ export function readDelay(options) {
  * @property {string} value empty = none
  * @property {string} owner empty = the client's
  * @property {boolean} autoExtend
+ * @property {boolean} block the call runs work under the lock, and reports its loss
+ * @property {boolean} gathering it is extended while acquireAll waits for other keys
  * @property {number} maxHoldMs Infinity = no bound
  * @property {number} holdAtLeastMs 0 = none
  * @property {boolean} bound
@@ -334,18 +341,23 @@ export function readDelay(options) {
 /**
  * @param {string} key
  * @param {unknown} given
- * @param {{ leading?: boolean, trying?: boolean }} how leading: extended by itself, without a longest hold unless one is given;
- * trying: for tryWithLock
+ * @param {{ block?: boolean, leading?: boolean, trying?: boolean }} how block: extended even if it names a lease;
+ * leading: without a longest hold unless one is given; trying: for tryWithLock
  * @returns {Order}
  */
-export function readAcquireOptions(key, given, { leading = false, trying = false } = {}) {
+export function readAcquireOptions(key, given, { block = false, leading = false, trying = false } = {}) {
   readKey(key);
   const options = checkNames(given, trying ? TRY_OPTIONS : ACQUIRE_OPTIONS);
   const shared = readTyped(options, "shared", "boolean", false);
   const slots = readNumber(options, "slots", 1, 65535, 1);
   const weight = readNumber(options, "weight", 1, MAX_WEIGHT, 1);
   const resize = readTyped(options, "resize", "boolean", false);
-  const autoExtend = readTyped(options, "autoExtend", "boolean", leading || trying);
+  const leaseMs = readMs(options, "leaseMs", 0);
+  const autoExtend = readTyped(options, "autoExtend", "boolean", block || leaseMs === 0);
+  const ticket = readTicket(options);
+  if (ticket && !block && leaseMs === 0 && options.autoExtend === undefined) {
+    throw invalid("ticket", "pass leaseMs or autoExtend too, because its grant can be handed on; or use withLock");
+  }
   if (trying && !autoExtend) throw invalid("autoExtend", "false; tryWithLock always extends, until maxHoldMs");
   if (!Number.isInteger(slots)) throw invalid("slots", `${slots}; must be a whole number`);
   if (shared && slots > 1) throw invalid("slots", `${slots} together with shared: a semaphore has no shared mode`);
@@ -361,13 +373,12 @@ export function readAcquireOptions(key, given, { leading = false, trying = false
   if (holdAtLeastMs > Math.ceil(maxHoldMs)) throw invalid("holdAtLeastMs", `${holdAtLeastMs} is more than maxHoldMs, which is ${maxHoldMs}`);
   if (holdAtLeastMs > 0 && options.bound) throw invalid("holdAtLeastMs", "not together with bound; a bound lock ends with its connection");
   return {
-    key, shared, slots, weight, resize, autoExtend, maxHoldMs, holdAtLeastMs,
+    key, shared, slots, weight, resize, autoExtend, maxHoldMs, holdAtLeastMs, leaseMs, ticket, block,
+    gathering: false,
     value: readValue(options),
     owner: readOwner(options),
-    leaseMs: readMs(options, "leaseMs", 0),
     waitMs: options.waitMs === Infinity ? Infinity : readMs(options, "waitMs", trying ? 0 : Infinity),
     bound: readTyped(options, "bound", "boolean", false),
-    ticket: readTicket(options),
     signal: readSignal(options),
     onContended: readTyped(options, "onContended", "function", undefined),
     onLost: readTyped(options, "onLost", "function", undefined),

@@ -6,6 +6,7 @@ import { closedError, HoldfastError } from "./errors.js";
 import { Lock } from "./lock.js";
 import { invalid } from "./options.js";
 import { PASSING } from "./trip.js";
+import { warn } from "./warn.js";
 
 /** @typedef {import("./core.js").Core} Core */
 /** @typedef {import("./hold.js").Hold} Hold */
@@ -80,8 +81,9 @@ async function run(core, hold, work) {
     value = await work(new Lock(hold));
   } catch (error) {
     const loss = await release(core, hold);
-    if (!loss || !reportsLoss(error, hold)) throw error;
-    return failure("lost", hold.key, loss);
+    if (loss && reportsLoss(error, hold)) return failure("lost", hold.key, loss);
+    if (loss) warn(loss.message);
+    throw error;
   } finally {
     core.leave();
   }
@@ -103,8 +105,7 @@ async function release(core, hold) {
   } catch (thrown) {
     const error = /** @type {HoldfastError} */ (thrown);
     if (error.code === "LOST") return error;
-    core.tell("abandoned", error);
-    warn(hold.key, "not released, so its lease will end it", error);
+    core.abandoned(hold.key, error);
   }
   return null;
 }
@@ -116,7 +117,7 @@ async function release(core, hold) {
  * @param {Hold} hold
  * @returns {boolean}
  */
-function reportsLoss(error, { key, token }) {
+export function reportsLoss(error, { key, token }) {
   const reason = error?.name === "AbortError" ? error.cause : error;
   return reason?.code === "LOST" && reason.key === key && reason.token === token;
 }
@@ -128,7 +129,7 @@ function reportsLoss(error, { key, token }) {
  * @returns {Result}
  */
 function failure(outcome, key, error) {
-  if (outcome !== "busy") warn(key, outcome, error); // the caller may ignore the result
+  if (outcome !== "busy") warn(`"${key}": ${outcome}: ${error.message}`); // the caller may ignore the result
   return {
     outcome,
     error: /** @type {import("../index.js").HoldfastError} */ (error),
@@ -136,13 +137,4 @@ function failure(outcome, key, error) {
       throw error;
     },
   };
-}
-
-/**
- * @param {string} key
- * @param {string} problem
- * @param {Error} error
- */
-function warn(key, problem, error) {
-  process.emitWarning(`"${key}": ${problem}: ${error.message}`, "HoldfastWarning");
 }

@@ -319,8 +319,8 @@ simulated("a lock that asks about waiters is reattached, and does not depend on 
 simulated("waiters are not reported to a lock that did not ask, or has ended", {}, async (client, node) => {
   const told = [];
   const ticket = Buffer.alloc(16, 1);
-  const plain = await client.acquire("jobs", { ticket });
-  await client.acquire("jobs", { ticket, onContended: (_, waiters) => told.push(waiters) });
+  const plain = await client.acquire("jobs", { leaseMs: 30_000, ticket });
+  await client.acquire("jobs", { leaseMs: 30_000, ticket, onContended: (_, waiters) => told.push(waiters) });
   node.links[0].pushWaiters(1, 1);
   await sleep(10);
   assert.deepEqual([told, plain.held, node.links.length], [[1], true, 2]);

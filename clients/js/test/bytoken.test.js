@@ -46,7 +46,7 @@ for (const whose of ["own", "another client's"]) {
 
 test("no handle of a released grant stays held", async () => {
   const ticket = new Uint8Array(16).fill(1);
-  const locks = [await holder.acquire("twice", { ticket }), await holder.acquire("twice", { ticket })];
+  const locks = [await holder.acquire("twice", { leaseMs: 30_000, ticket }), await holder.acquire("twice", { leaseMs: 30_000, ticket })];
   await holder.release("twice", locks[0].token);
   assert.deepEqual(locks.map(({ held }) => held), [false, false]);
 });

@@ -142,8 +142,8 @@ test("the longest hold", async () => {
 test("a ticket gets the same grant", async () => {
   const ticket = randomBytes(16);
   const key = newKey();
-  const one = await client.acquire(key, { ticket });
-  const again = await client.acquire(key, { ticket });
+  const one = await client.acquire(key, { leaseMs: 30_000, ticket });
+  const again = await client.acquire(key, { leaseMs: 30_000, ticket });
   assert.equal(one.token, again.token);
   await again.release();
   assert.equal((await node.lock(key)).state, "free");
@@ -368,7 +368,7 @@ test("wrong arguments are named", async () => {
     ["key", ""], ["key", "a\nb"], ["key", "k".repeat(1025)], ["key", "\uD800"], ["key", 7],
     ["leaseMs", "k", { leaseMs: -1 }], ["leaseMs", "k", { leaseMs: NaN }], ["leaseMs", "k", { leaseMs: "1" }],
     ["waitMs", "k", { waitMs: -1 }], ["slots", "k", { slots: 0 }], ["slots", "k", { slots: 1.5 }],
-    ["slots", "k", { slots: 2, shared: true }], ["maxHoldMs", "k", { maxHoldMs: 1 }], ["lease", "k", { lease: 1 }],
+    ["slots", "k", { slots: 2, shared: true }], ["maxHoldMs", "k", { leaseMs: 1, maxHoldMs: 1 }], ["lease", "k", { lease: 1 }],
     ["ticket", "k", { ticket: new Uint8Array(15) }], ["ticket", "k", { ticket: new Uint8Array(16) }],
     ["signal", "k", { signal: "now" }], ["onLost", "k", { onLost: 1 }], ["options", "k", 5],
   ];

@@ -15,8 +15,8 @@ for (const [name, first, second, token, lost, key = "jobs"] of [
   ["a reader after a writer", {}, { shared }, 9, true],
   ["a slot after a writer", {}, { slots: 2 }, 9, true],
   ["a reader after a slot", { slots: 2 }, { shared }, 9, true],
-  ["a ticket's new grant", { ticket }, { ticket }, 9, true],
-  ["a ticket's same grant", { ticket }, { ticket }, 5, false],
+  ["a ticket's new grant", { leaseMs: 30_000, ticket }, { leaseMs: 30_000, ticket }, 9, true],
+  ["a ticket's same grant", { leaseMs: 30_000, ticket }, { leaseMs: 30_000, ticket }, 5, false],
   ["a second reader", { shared }, { shared }, 9, false],
   ["a second slot", { slots: 2 }, { slots: 3 }, 9, false],
   ["another key", {}, {}, 9, false, "other"],
@@ -61,8 +61,8 @@ for (const lostToo of [false, true]) {
 for (const [pushed, reason] of [["X", "expired"], ["F", "forced"]]) {
   for (const link of [0, 1]) {
     simulated(`every postponed acquire learns from connection ${link} that its grant was ${reason}`, {}, async (client, node) => {
-      const { later } = await grantAgain(client, node, { ticket });
-      const again = client.acquire("jobs", { ticket });
+      const { later } = await grantAgain(client, node, { leaseMs: 30_000, ticket });
+      const again = client.acquire("jobs", { leaseMs: 30_000, ticket });
       await sleep(10);
       node.links[link].pushLoss(9, pushed);
       await sleep(200);
@@ -73,7 +73,7 @@ for (const [pushed, reason] of [["X", "expired"], ["F", "forced"]]) {
 
 simulated("every postponed acquire learns of its waiters once", {}, async (client, node) => {
   const told = [[], []];
-  const [first, second] = [0, 1].map((i) => ({ ticket, onContended: (_, waiters) => told[i].push(waiters) }));
+  const [first, second] = [0, 1].map((i) => ({ leaseMs: 30_000, ticket, onContended: (_, waiters) => told[i].push(waiters) }));
   const { later, link } = await grantAgain(client, node, first);
   const again = client.acquire("jobs", second);
   await sleep(10);
@@ -98,7 +98,7 @@ simulated("a loss that a postponed acquire has kept reaches a lock whose grant i
   node.intercept("A", (request) => (slow = request));
   const overtaken = client.acquire("jobs", { ticket, leaseMs: 60, autoExtend: true }); // its short lease ends its wait first
   await sleep(1);
-  const postponed = client.acquire("jobs", { ticket });
+  const postponed = client.acquire("jobs", { leaseMs: 30_000, ticket });
   await sleep(10);
   node.requests("A").at(-1).link.pushLoss(9, "F");
   await sleep(5);

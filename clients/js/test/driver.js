@@ -37,27 +37,47 @@ const listed = (holders) => ({
   total: holders.total, slots_used: holders.slotsUsed,
 });
 
+/** Starts a block. `lock` resolves once its work runs; `leave` lets the work return, and resolves with the block's outcome. */
+function enter(key, options) {
+  let finish, outcome;
+  const finished = new Promise((resolve) => (finish = resolve));
+  const lock = new Promise((resolve, reject) => {
+    outcome = client.withLock(key, options, (granted) => {
+      resolve(granted);
+      return finished;
+    });
+    outcome.catch(reject);
+  });
+  const leave = () => {
+    finish();
+    return outcome;
+  };
+  return { lock, leave };
+}
+
 const commands = {
   new({ addrs, options = {} }) {
     const given = Object.entries(options).filter(([name]) => OPTIONS[name]);
     client = new Client(addrs, Object.fromEntries(given.map(([name, value]) => [OPTIONS[name], value])));
-    return { ops: ["holders", "follow", "weight"] };
+    return { ops: ["holders", "follow", "weight", "block"] };
   },
 
-  async acquire({ id, key, lease_ms: leaseMs, wait_ms: waitMs, mode, slots, weight, auto_extend: autoExtend, bound, ticket }) {
+  async acquire({ id, key, lease_ms: leaseMs, wait_ms: waitMs, mode, slots, weight, auto_extend: autoExtend, bound, ticket, block }) {
     const controller = new AbortController();
-    const lock = client.acquire(key, {
+    const options = {
       leaseMs, waitMs, slots: slots || undefined, autoExtend, bound, shared: mode === "shared", signal: controller.signal,
       weight, ticket: ticket ? Buffer.from(ticket, "hex") : undefined,
       onLost: ({ reason }) => say({ event: "lost", lock: id, reason }),
-    });
-    acquires.set(id, { controller, lock });
+    };
+    const { lock, leave } = block ? enter(key, options) : { lock: client.acquire(key, options) };
+    acquires.set(id, { controller, lock, leave });
     const { token, remainingMs, slotNumbers } = await lock;
     return { token, until_ms: Math.floor(remainingMs), slot_numbers: slotNumbers };
   },
 
   async release({ lock }) {
-    await (await acquires.get(lock).lock).release();
+    const { lock: granted, leave } = acquires.get(lock);
+    await (leave ? leave() : (await granted).release());
   },
 
   async extend({ lock: of, lease_ms: leaseMs }) {

@@ -53,13 +53,13 @@ test("fromEnv connects with TLS and the token", async () => {
   }
 });
 
-test("new Client ignores the environment", () => inEnv({ HOLDFAST_ADDRS: node.address, HOLDFAST_TLS: "nonsense" }, () => {
+test("new Client with addresses ignores the environment", () => inEnv({ HOLDFAST_ADDRS: node.address, HOLDFAST_TLS: "nonsense" }, () => {
   return simulate({}, (client) => assert.equal(client.status().connections[0].address, "127.0.0.1:7620"));
 }));
 
 test("addresses", () => {
   const read = (list) => withEnv({ HOLDFAST_ADDRS: list }, {}).addresses;
-  assert.equal(read(" \n"), undefined);
+  assert.deepEqual(read(undefined), ["127.0.0.1:7620"]);
   assert.deepEqual(read("\ufeffn1, n2:1\n\ttcp://n3,,n1:7620 "), ["n1:7620", "n2:1", "n3:7620"]);
   assert.deepEqual(read("1 :2 ::1 [::2] [::1]:3"), ["127.0.0.1:1", "127.0.0.1:2", "[::1]:7620", "[::2]:7620", "[::1]:3"]);
 });
@@ -79,7 +79,7 @@ test("a token file that is not UTF-8 is refused", () => {
 });
 
 test("TLS is on wherever the CLI would use it", () => {
-  const on = (env) => withEnv(env, {}).tls !== false;
+  const on = (env) => withEnv(env, {}).tls instanceof Object;
   assert.ok(!on({}) && !on({ HOLDFAST_TLS: "off", HOLDFAST_TLS_CA: "" }) && on({ HOLDFAST_TLS: " Yes" }));
   for (const env of [{ HOLDFAST_TLS_CA: cert }, { HOLDFAST_TLS_SERVER_NAME: "n" }, { HOLDFAST_TLS_CERT: cert, HOLDFAST_TLS_KEY: key }]) {
     assert.ok(on({ ...env, HOLDFAST_TLS: "false" }));
@@ -117,17 +117,18 @@ test("errors name the variable and never show the token", async () => {
   });
 });
 
-test("a fallback to localhost warns", (t) => {
-  const { mock } = t.mock.method(process, "emitWarning", () => {});
-  for (const [name, value] of [["ADDRS", ""], ["SERVERS", "n1"], ["ENDPOINTS", "n1"], ["URL", `http://me:${TOKEN}@n1`]]) {
-    withEnv({ [`HOLDFAST_${name}`]: value }, {});
-    const message = mock.calls.at(-1)?.arguments[0] ?? "";
-    assert.ok(message.startsWith(`HOLDFAST_${name} is `) && !message.includes(TOKEN), message);
+test("a fallback to localhost is refused", async () => {
+  for (const [name, value] of [["ADDRS", ""], ["ADDRS", " \n"], ["ADDR", ""], ["SERVERS", "n1"], ["URL", `http://me:${TOKEN}@n1`]]) {
+    const named = ({ code, message }) => code === "INVALID_ARGUMENT" && message.startsWith(`HOLDFAST_${name}: `) && !message.includes(TOKEN);
+    await inEnv({ [`HOLDFAST_${name}`]: value }, () => {
+      assert.throws(() => Client.fromEnv(), named);
+      assert.throws(() => new Client(), named);
+    });
   }
   for (const env of [{}, { HOLDFAST_NATIVE_ADDR: ":7620" }, { HOLDFAST_ADDRS: "n1", HOLDFAST_URL: "n2" }]) withEnv(env, {});
   withEnv({ HOLDFAST_ADDRS: "" }, { addresses: "n1" });
   withEnv({ get HOLDFAST_URL() { throw new Error("not allowed, as in Deno"); } }, {});
-  assert.equal(mock.callCount(), 4);
+  assert.throws(() => new Client([]), { code: "INVALID_ARGUMENT" });
 });
 
 test("a login in an address is not quoted", () => {

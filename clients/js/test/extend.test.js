@@ -25,11 +25,23 @@ for (const [name, askedMs, grantedMs, options] of [
   });
 }
 
-simulated("an extension to the default lease can be a shortening", {}, async (client, node) => {
-  const lock = await client.acquire("jobs", { leaseMs: 60_000 });
+for (const [leaseMs, wantedMs] of [[60_000, 60_000], [10_000, 30_000]]) {
+  simulated(`an extension without a length does not shorten a lease of ${leaseMs} ms`, {}, async (client, node) => {
+    const lock = await client.acquire("jobs", { leaseMs });
+    await lock.extend();
+    await client.extend("jobs", 1);
+    await client.extend("other", 2);
+    assertAbout(lock.remainingMs, wantedMs);
+    assert.deepEqual(node.requests("E").map((request) => [request.leaseMs, request.options]), Array(3).fill([0, AT_LEAST]));
+  });
+}
+
+simulated("an extension without a length keeps that of automatic extensions", {}, async (client, node) => {
+  const lock = await client.acquire("jobs", { leaseMs: 3000, autoExtend: true });
   await lock.extend();
-  assertAbout(lock.remainingMs, 30_000);
-  assert.equal(node.requests("E")[0].options, 0);
+  await sleep(60_000);
+  assert.ok(lock.held);
+  assert.deepEqual(new Set(node.requests("E").slice(1).map(({ leaseMs }) => leaseMs)), new Set([3000]));
 });
 
 for (const [name, askedMs, wantedMs] of [
@@ -169,7 +181,7 @@ for (const [leaseMs, tryMs] of [[30, 10], [3000, 500], [30_000, 1000]]) {
     await sleep(60_000);
     const [first, second] = node.requests("E");
     assert.ok(Math.abs(second.at - first.at - tryMs) < 3, `${second.at - first.at} ms`);
-    assertLost("expired", leaseMs);
+    assertLost("expired", (leaseMs * 5) / 6);
   });
 }
 
@@ -183,7 +195,7 @@ simulated("automatic extension outlasts an outage that is shorter than the lease
   assert.ok(lock.held);
 });
 
-for (const [name, leaseMs, endMs] of [["its expiry", 3000, 3000], ["the try in which it was lost", 90_000, 40_000]]) {
+for (const [name, leaseMs, endMs] of [["its expiry", 3000, 2500], ["the try in which it was lost", 90_000, 40_000]]) {
   simulated(`a lock stops looking for an active node after ${name}`, {}, async (client, node) => {
     const { start } = await watched(client, { leaseMs, autoExtend: true });
     let lastAt = 0;
@@ -194,7 +206,7 @@ for (const [name, leaseMs, endMs] of [["its expiry", 3000, 3000], ["the try in w
       return true;
     };
     await sleep(leaseMs / 3 + 100);
-    if (endMs < leaseMs) node.links[0].pushLoss(1, "F");
+    if (endMs < leaseMs / 2) node.links[0].pushLoss(1, "F");
     await sleep(leaseMs + 20_000);
     assert.ok(Math.abs(lastAt - start - endMs) < 300, `the last request came after ${lastAt - start} ms`);
   });

@@ -75,7 +75,7 @@ simulated("the release of an expired lock fails, and frees the key early", {}, a
 
 simulated("a lock has one signal, whenever it is first read", {}, async (client) => {
   const ticket = Buffer.alloc(16, 1);
-  const [early, late] = [await client.acquire("jobs", { ticket }), await client.acquire("jobs", { ticket })];
+  const [early, late] = [await client.acquire("jobs", { leaseMs: 30_000, ticket }), await client.acquire("jobs", { leaseMs: 30_000, ticket })];
   const { signal } = early;
   assert.equal(early.signal, signal);
   await early.release();
@@ -86,8 +86,8 @@ simulated("a lock has one signal, whenever it is first read", {}, async (client)
 
 simulated("a handle that a listener releases is not lost with the other handles", {}, async (client, node) => {
   const ticket = Buffer.alloc(16, 1);
-  const first = await client.acquire("jobs", { ticket });
-  const { lock, losses } = await watched(client, { ticket });
+  const first = await client.acquire("jobs", { leaseMs: 30_000, ticket });
+  const { lock, losses } = await watched(client, { leaseMs: 30_000, ticket });
   first.signal.addEventListener("abort", () => lock.release());
   node.links[0].pushLoss(1, "F");
   await sleep(10);
@@ -104,7 +104,8 @@ simulated("locks that have ended leave no timer and no unfinished operation", {}
       await lock.extend(600_000);
       await lock.release();
     }
-    assert.equal(timers.size, before);
+    await sleep(60); // the timer that all locks share has rung
+  assert.equal(timers.size, before);
 
     node.delay("E", 500);
     const lock = await client.acquire("jobs", { autoExtend: true });

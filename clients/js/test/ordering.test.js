@@ -72,8 +72,8 @@ for (const code of [3, 6]) {
   simulated(`automatic extension retries error ${code} every 200 ms`, {}, async (client, node) => {
     const lock = await client.acquire("jobs", { leaseMs: 3000, autoExtend: true });
     node.intercept("E", (request) => request.refuse(code), Infinity);
-    assertAbout(await heldFor(lock), 3000);
-    assert.equal(node.requests("E").length, 10);
+    assertAbout(await heldFor(lock), 2500);
+    assert.equal(node.requests("E").length, 8);
   });
 }
 
@@ -173,7 +173,7 @@ simulated("a blocked event loop is excused once", {}, async (client, node, block
 simulated("only the repeats of a generated ticket are numbered", {}, async (client, node) => {
   node.intercept("A", (request) => request.refuse(6), 2);
   await client.acquire("jobs");
-  await client.acquire("other", { ticket });
+  await client.acquire("other", { leaseMs: 30_000, ticket });
   const [first, second, third, named] = node.requests("A").map(({ fields }) => fields.length > 26 && fields.readBigUInt64BE(26));
   assert.deepEqual([first, named], [false, false]);
   assert.ok(second > 1n && third > second, `attempts ${second} and ${third}`);
@@ -190,7 +190,7 @@ for (const replacements of [1, 2]) {
   simulated(`a caller's ticket is replaced ${replacements} times after one stalled request`, {}, async (client, node) => {
     const answer = (request) => (node.requests("A").length > 1 ? request.reply("C", Buffer.from([1])) : (request.link.muted = true));
     node.intercept("A", answer, 1 + replacements);
-    const acquired = client.acquire("jobs", { ticket });
+    const acquired = client.acquire("jobs", { leaseMs: 30_000, ticket });
     await (replacements === 1 ? acquired : assert.rejects(acquired, { code: "NOT_ACQUIRED" }));
   });
 }
@@ -200,7 +200,7 @@ for (const replacements of [1, 2]) {
 for (const [name, scenario] of Object.entries({
   async "a failed acquire"(client, node) {
     node.intercept("A", () => node.links.forEach((link) => link.destroy()), 3);
-    await assert.rejects(client.tryAcquire("jobs", { ticket }), { code: "NO_ACTIVE" });
+    await assert.rejects(client.tryAcquire("jobs", { leaseMs: 30_000, ticket }), { code: "NO_ACTIVE" });
   },
   async "the longest hold"(client) {
     assertAbout(await heldFor(await client.acquire("jobs", { ticket, autoExtend: true, maxHoldMs: 1000 })), 1000);
@@ -233,7 +233,7 @@ const releasesOf = (node, acquire) =>
 
 simulated("a late grant of a caller's ticket is released conditionally", {}, async (client, node) => {
   node.intercept("A");
-  await abort((signal) => client.acquire("jobs", { ticket, signal }));
+  await abort((signal) => client.acquire("jobs", { leaseMs: 30_000, ticket, signal }));
   await sleep(2000);
   const [acquire] = node.requests("A");
   assert.deepEqual(node.requests("AC").map(({ op, link }) => link === acquire.link && op), ["A", "C", "C"]);
@@ -249,7 +249,7 @@ simulated("an abort right behind the grant of a caller's ticket releases it cond
     node.answer(request);
     process.nextTick(() => controller.abort());
   });
-  await assert.rejects(client.acquire("jobs", { ticket, signal: controller.signal }), { name: "AbortError" });
+  await assert.rejects(client.acquire("jobs", { leaseMs: 30_000, ticket, signal: controller.signal }), { name: "AbortError" });
   await client.close();
   assert.deepEqual(releasesOf(node, node.requests("A")[0]), [[true, 1n, CONDITIONAL]]);
 });

@@ -68,9 +68,9 @@ simulated("a late grant is released although an earlier lock had its token", {},
 
 simulated("a late grant is left to the handle that is releasing it", {}, async (client, node) => {
   const ticket = Buffer.alloc(16, 1);
-  const lock = await client.acquire("jobs", { ticket });
+  const lock = await client.acquire("jobs", { leaseMs: 30_000, ticket });
   node.intercept("A");
-  await abort((signal) => client.acquire("jobs", { ticket, signal }));
+  await abort((signal) => client.acquire("jobs", { leaseMs: 30_000, ticket, signal }));
   node.delay("R", 500);
   const released = lock.release();
   node.answer(node.requests("A")[1]);

@@ -90,7 +90,7 @@ const outcome = (release) => release.then(() => "kept", ({ code, message }) => (
 const redirect = (request, inDoubt) => request.reply("M", Buffer.from([...NOWHERE, inDoubt]));
 
 simulated("the delay is rounded up, for any kind of lock", {}, async (client, node) => {
-  for (const options of [{}, { ticket: Buffer.from("0123456789abcdef") }, { bound: true }]) {
+  for (const options of [{}, { leaseMs: 30_000, ticket: Buffer.from("0123456789abcdef") }, { bound: true }]) {
     await (await client.acquire("jobs", options)).release({ afterMs: 0.1 });
   }
   assert.deepEqual([delays(node), node.released], [[1, 1, 1], []]);

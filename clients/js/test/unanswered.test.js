@@ -42,7 +42,7 @@ for (const [beginning, unanswered] of [
   [[], false], [["unavailable"], false], [["dropped"], true], [["inDoubt"], true],
   [["dropped", "redirected"], true], [["inDoubt", "unavailable"], true],
 ]) {
-  for (const options of [{ waitMs: 0 }, { waitMs: 30_000 }, {}, { waitMs: 0, ticket: TICKET }, { ticket: TICKET }]) {
+  for (const options of [{ waitMs: 0 }, { waitMs: 30_000 }, {}, { waitMs: 0, leaseMs: 30_000, ticket: TICKET }, { leaseMs: 30_000, ticket: TICKET }]) {
     const name = `a wait of ${options.waitMs ?? Infinity}${options.ticket ? " with a ticket" : ""} after [${beginning}]`;
 
     for (const ending of ["granted", "taken", "removed", "mismatch", "limit"]) {

@@ -69,6 +69,10 @@ declare module "node:readline" {
 }
 
 declare module "node:url" {
+  export class URL {
+    constructor(url: string);
+    hostname: string;
+  }
   export function fileURLToPath(url: string): string;
   export class URLSearchParams {
     constructor(fields: string | Record<string, string>);
