@@ -71,7 +71,7 @@ export function dial(address, settings, { onSocket, onResolved, isIdle, refusal,
     socket.setKeepAlive(true, settings.pingIntervalMs);
     socket.once(tls ? "secureConnect" : "connect", () => {
       const error = verify?.();
-      if (error) return fail(error);
+      if (error) return fail(explained(error, settings.tokenTlsAdvice));
       authToken = settings.authToken();
       sent = now();
       socket.write(encodeRequest({
@@ -147,11 +147,13 @@ function httpError(answer) {
 }
 
 /**
- * @param {Error & { code?: string }} error
+ * @param {any} error
  * @param {string} advice
  */
 function explained(error, advice) {
-  if (error.code !== "ERR_SSL_WRONG_VERSION_NUMBER") return error;
+  // Bun takes plain text for a completed handshake without a certificate.
+  const hasNoCertificate = error.code === "ERR_TLS_CERT_ALTNAME_INVALID" && error.cert && Object.keys(error.cert).length === 0;
+  if (error.code !== "ERR_SSL_WRONG_VERSION_NUMBER" && !hasNoCertificate) return error;
   return new Error(`this port does not speak TLS${advice && ` (${advice})`}`, { cause: error }); // OpenSSL names the line of its source
 }
 

@@ -14,12 +14,25 @@ const FAKED = `
   const { stopGlobals, useWithFakeTimers } = require("./faked.cjs");
   useWithFakeTimers("use", stopGlobals, () => require("holdfast")).then(() => console.log("done"));`;
 
+const WITH_TLS = `
+  import { Client } from "holdfast";
+  const client = new Client(process.env.ADDRESS, { tls: true, reconnectMs: 50 });
+  await client.acquire("k").catch((error) => console.log(error.message));
+  await client.close();`;
+
 for (const [name, variable, ...args] of [["Bun", "TEST_BUN"], ["Deno", "TEST_DENO", "run", "--no-prompt", "--allow-net", "--allow-read", "--allow-env=ADDRESS"]]) {
   const command = [process.env[variable], ...args];
 
   test(`certificates on ${name}`, needs(variable), (t) => checkCertificates(t, command));
 
   test(`a renewed certificate on ${name}`, needs(variable), (t) => checkRenewal(t, command.map((arg) => arg.replace("=ADDRESS", ""))));
+
+  test(`a node without TLS on ${name}`, needs(variable), async (t) => {
+    const node = await new Node().start();
+    t.after(() => node.stop("SIGKILL"));
+    const project = new Project(t, { "main.mjs": WITH_TLS });
+    assert.match(await project.run([...command, "main.mjs"], { ADDRESS: node.address }), /does not speak TLS/);
+  });
 
   test(`stopped globals on ${name}`, needs(variable), async (t) => {
     const node = await new Node().start();
