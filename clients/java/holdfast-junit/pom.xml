@@ -34,9 +34,9 @@
     </dependency>
     <!-- Only for HoldfastTestConfiguration, which the starter's module tests. -->
     <dependency>
-      <groupId>org.springframework</groupId>
-      <artifactId>spring-context</artifactId>
-      <version>6.2.19</version>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-autoconfigure</artifactId>
+      <version>3.5.16</version>
       <scope>provided</scope>
     </dependency>
     <dependency>
@@ -54,7 +54,7 @@
         <configuration>
           <!-- The rest of the module must work without Spring. -->
           <classpathDependencyExcludes>
-            <exclude>org.springframework:*</exclude>
+            <exclude>org.springframework*:*</exclude>
           </classpathDependencyExcludes>
           <environmentVariables>
             <!-- Settings that the extension must ignore. -->

@@ -8,18 +8,19 @@ import (
 	"testing"
 )
 
-// The Spring guide's samples are code that Maven runs, on each version of Spring Boot.
+// The samples of the Spring guide and of the starter's reference are code that Maven runs, on each version of Spring Boot.
 func followSpring(t *testing.T, r *reader) {
 	const tests = "holdfast-spring-boot-starter/src/test/java/holdfast/spring/boot/"
+	reference := newReader(t, repoRoot+"/docs/reference/spring-boot.md")
 	indentation := regexp.MustCompile(`(?m)^ +`)
 	for sample, file := range map[string]string{
 		r.block("class OrderService"): tests + "OrderService.java",
 		r.block("CurrentLock"):        tests + "TransactionTest.java",
-		r.block("class Scheduler"):    tests + "Scheduler.java",
 		r.block("acquireAll"):         tests + "Transfers.java",
-		r.block("@JdbcTest"):          "holdfast-spring-boot-starter/src/test/resources/shop/OrderServiceTest.java",
-		r.block("spring.lifecycle"):   tests + "LeaderSampleTest.java",
 		r.block("@SpringBootTest"):    "example/src/test/java/example/ReportJobTest.java",
+
+		reference.block("class Scheduler"):  tests + "Scheduler.java",
+		reference.block("spring.lifecycle"): tests + "LeaderSampleTest.java",
 
 		r.block("holdfast.addresses", "locks-1:7620,locks-2:7620,locks-3:7620", ""): tests + "TransactionTest.java",
 	} {

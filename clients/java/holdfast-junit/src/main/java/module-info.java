@@ -5,6 +5,7 @@ open module holdfast.junit {
     requires transitive org.junit.jupiter.api;
     requires static org.jspecify;
     requires static spring.beans;
+    requires static spring.boot.autoconfigure;
     requires static spring.context;
     requires static spring.core;
 

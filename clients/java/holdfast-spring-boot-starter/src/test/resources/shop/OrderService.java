@@ -2,12 +2,13 @@ package shop;
 
 import holdfast.spring.boot.HoldfastLock;
 
-class OrderService {
+class OrderService implements Runnable {
     @HoldfastLock(key = "orders/#{#id}")
     public void ship(long id, Runnable work) {
         work.run();
     }
 
-    @HoldfastLock(key = "orders/#{#id}")
-    public void cancel(long id) {}
+    /** With an interface, only Boot's kind of proxy can be injected by its class. */
+    @Override
+    public void run() {}
 }

@@ -2,6 +2,7 @@ package holdfast.junit;
 
 import java.util.Map;
 import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
+import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
 import org.springframework.context.annotation.Bean;
 import org.springframework.core.env.ConfigurableEnvironment;
 import org.springframework.core.env.MapPropertySource;
@@ -13,7 +14,10 @@ import org.springframework.core.env.MapPropertySource;
  *
  * <p>It overrides the starter's addresses, auth token and TLS. If the application builds its own client, that must use the property
  * {@code holdfast.addresses}, or the context fails to start.
+ *
+ * <p>In a test slice such as {@code @DataJpaTest}, it also adds the starter's client, its adapters and {@code @HoldfastLock}.
  */
+@ImportAutoConfiguration // the starter lists the classes, in a file under META-INF/spring with this class's name
 public final class HoldfastTestConfiguration {
     HoldfastTestConfiguration() {}
 

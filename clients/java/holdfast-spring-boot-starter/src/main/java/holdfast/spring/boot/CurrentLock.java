@@ -1,12 +1,15 @@
 package holdfast.spring.boot;
 
+import holdfast.FencedLock;
 import holdfast.Grant;
-import org.aopalliance.intercept.MethodInvocation;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /** Gives a {@link HoldfastLock} method its grant. */
 public final class CurrentLock {
-    private static final ThreadLocal<@Nullable Grant> INNERMOST = new ThreadLocal<>();
+    private static final ThreadLocal<@Nullable Held> INNERMOST = new ThreadLocal<>();
+
+    private record Held(FencedLock lock, Grant grant, @Nullable Held outer) {}
 
     private CurrentLock() {}
 
@@ -16,20 +19,24 @@ public final class CurrentLock {
      * @throws IllegalStateException if there is no such method
      */
     public static Grant grant() {
-        Grant grant = INNERMOST.get();
-        if (grant == null) {
+        Held held = INNERMOST.get();
+        if (held == null) {
             throw new IllegalStateException("this thread is not in a @HoldfastLock method; a call on \"this\" is not locked");
         }
-        return grant;
+        return held.grant;
     }
 
-    static @Nullable Object proceedWith(Grant grant, MethodInvocation call) throws Throwable {
-        Grant outer = INNERMOST.get();
-        INNERMOST.set(grant);
-        try {
-            return call.proceed();
-        } finally {
-            INNERMOST.set(outer);
+    static void enter(FencedLock lock) {
+        INNERMOST.set(new Held(lock, lock.grant(), INNERMOST.get()));
+    }
+
+    static void exit() {
+        INNERMOST.set(Objects.requireNonNull(INNERMOST.get()).outer);
+    }
+
+    static void throwIfAnyIsLost() {
+        for (Held held = INNERMOST.get(); held != null; held = held.outer) {
+            held.lock.token(); // throws the loss
         }
     }
 }

@@ -11,11 +11,15 @@ import java.lang.annotation.Target;
  * interrupts nothing. {@link CurrentLock#grant} has the fencing token. <b>A call on {@code this} is not locked.</b>
  *
  * <p>It runs outside {@code @Transactional}, and inside {@code @Async}, where it is held until a returned future completes.
+ * A call inside an open transaction throws {@code IllegalStateException}, unless the thread already holds the key, the method has the
+ * propagation {@code REQUIRES_NEW} or {@code NOT_SUPPORTED}, or Spring's test framework has opened the transaction. One that has ended,
+ * as in an {@code AFTER_COMMIT} listener, is suspended for the call.
  *
  * <p>A busy key throws {@link holdfast.NotAcquiredException}, and an outage {@link holdfast.NoActiveException}. An interrupted wait
  * throws {@code InterruptedException} if the method declares it, or else {@code NotAcquiredException} with the interrupt status set.
- * A loss throws {@link holdfast.LockLostException} after the method, whose transaction may have committed: only fencing prevents
- * that. The method's own exception takes precedence, and a failed release is only logged.
+ * A loss throws {@link holdfast.LockLostException} after the method. Once the loss is known, each commit on the method's thread throws
+ * it too, and rolls back, if the transaction manager is a bean. Only fencing stops a commit that has begun before. The method's own
+ * exception takes precedence, unless Spring would commit in spite of it. A failed release is only logged.
  *
  * <p>Each attribute may have property placeholders. Durations are Spring Boot's, such as {@code 500ms} or {@code 5s}.
  *
@@ -27,11 +31,11 @@ import java.lang.annotation.Target;
 public @interface HoldfastLock {
     /**
      * The key, such as <code>orders/#{#order.id}</code>. Its SpEL parts can use each parameter by its name, or by its position as
-     * {@code #p0} or {@code #a0}, and a bean as {@code @name}. A part that is null or has no {@code toString} of its own, such as an
-     * array, fails the call with {@code IllegalArgumentException}. An unknown parameter or bean that would fail every call stops
-     * the start. A collection is one key. The property {@code holdfast.key-prefix} does not apply.
+     * {@code #p0} or {@code #a0}, and a bean as {@code @name}. The property {@code holdfast.key-prefix} does not apply.
      *
-     * <p>A null must not reach {@code +} or a method either, so give a default with {@code ?:}. A part may be evaluated more than once.
+     * <p>A key that does not identify what it locks stops the start, or else fails the call with {@code IllegalArgumentException}:
+     * a collection, a map or an array, an object's default {@code toString}, plain text such as <code>orders/{id}</code>, and a null.
+     * A null must not reach {@code +} or a method either, so give a default with {@code ?:}.
      */
     String key();
 

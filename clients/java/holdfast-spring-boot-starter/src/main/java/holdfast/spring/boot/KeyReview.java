@@ -1,193 +1,87 @@
 package holdfast.spring.boot;
 
-import java.lang.reflect.Member;
 import java.lang.reflect.Modifier;
-import java.util.HashSet;
-import java.util.LinkedHashSet;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
-import java.util.function.Predicate;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import java.util.stream.Stream;
-import org.jspecify.annotations.Nullable;
-import org.springframework.core.KotlinDetector;
-import org.springframework.expression.Expression;
+import java.util.stream.Collectors;
 import org.springframework.expression.spel.SpelNode;
-import org.springframework.expression.spel.ast.Assign;
-import org.springframework.expression.spel.ast.BeanReference;
-import org.springframework.expression.spel.ast.CompoundExpression;
-import org.springframework.expression.spel.ast.Elvis;
-import org.springframework.expression.spel.ast.FunctionReference;
-import org.springframework.expression.spel.ast.Indexer;
-import org.springframework.expression.spel.ast.InlineMap;
-import org.springframework.expression.spel.ast.MethodReference;
-import org.springframework.expression.spel.ast.OpAnd;
-import org.springframework.expression.spel.ast.OpOr;
 import org.springframework.expression.spel.ast.OpPlus;
-import org.springframework.expression.spel.ast.Projection;
-import org.springframework.expression.spel.ast.PropertyOrFieldReference;
-import org.springframework.expression.spel.ast.Selection;
-import org.springframework.expression.spel.ast.SpelNodeImpl;
-import org.springframework.expression.spel.ast.Ternary;
 import org.springframework.expression.spel.ast.VariableReference;
 import org.springframework.expression.spel.standard.SpelExpression;
+import org.springframework.util.Assert;
+import org.springframework.util.ClassUtils;
 
-/** Finds the mistakes in a key without evaluating it. It errs towards silence: a key that can lock something never has a {@link #failure}. */
+/** Refuses a key whose spelling or types show that it does not identify what it locks. */
 final class KeyReview {
     /** Literal text such as <code>{order.id}</code> or {@code #order.id}. */
     private static final Pattern PLACEHOLDER =
             Pattern.compile("(?U)\\{(?<braced>\\w+)(?<bracedPath>(\\.\\w+)*)}|#(?<word>[^\\W\\d]\\w*)(?<path>(\\.\\w+)*)");
-    private static final Pattern ID_OR_POSITION = Pattern.compile("id|.*(Id|ID|_id)|\\d");
+    private static final Pattern VARIABLE = Pattern.compile("(?U)#(\\w+)");
+    private static final Pattern ID_OR_POSITION = Pattern.compile("(.*[._])?ids?|.*(Ids?|ID)|\\d");
 
-    private final Parameters parameters;
-    private final Predicate<String> isBean;
-    private final Set<Integer> used = new HashSet<>(); // the positions of the parameters that an expression reads
-    private final Set<String> mistakes = new LinkedHashSet<>();
-    private @Nullable String failure;
+    private KeyReview() {}
 
-    KeyReview(KeyTemplate key, Predicate<String> isBean) {
-        this.parameters = key.parameters;
-        this.isBean = isBean;
-        for (Expression part : key.parts) {
-            if (part instanceof SpelExpression spel) {
-                failure = first(failure, first(visit(spel.getAST(), false, false), checkText(spel.getAST())));
-            }
+    static void check(String literalText, List<SpelExpression> expressions, Parameters parameters) {
+        for (SpelExpression expression : expressions) {
+            Assert.isTrue(parameters.position(expression.getExpressionString().split("\\W", 2)[0]) == null,
+                    "a parameter's name needs a # of its own, as in orders/#{#id}");
+            checkParameters(expression.getAST(), parameters);
         }
-        boolean constant = key.parts.stream().noneMatch(SpelExpression.class::isInstance);
-        Matcher text = PLACEHOLDER.matcher(key.example());
+        Set<Integer> used = expressions.stream().flatMap(expression -> VARIABLE.matcher(expression.getExpressionString()).results())
+                .map(variable -> parameters.position(variable.group(1))).filter(Objects::nonNull).collect(Collectors.toSet());
+        Matcher text = PLACEHOLDER.matcher(literalText);
         while (text.find()) {
-            checkLiteral(text, constant);
+            checkLiteral(text, used, parameters);
         }
     }
 
-    /** Returns why every call would fail, or null. */
-    @Nullable String failure() {
-        return failure;
+    /** Checks a type whose value becomes text. Unless it is exact, a subclass may add a {@code toString}. */
+    static void checkType(String source, Class<?> type, boolean exact) {
+        if (type.isArray() || Collection.class.isAssignableFrom(type) || Map.class.isAssignableFrom(type)) {
+            String whole = type.isArray() ? "T(java.util.Arrays).toString(" + source + ")" : source + ".toString()";
+            throw new IllegalArgumentException(source + " is a collection, so calls that share an element would overlap; to lock each element, "
+                    + "use Holdfast.acquireAll, or if the whole is meant as one key, write #{" + whole + "}");
+        }
+        if (exact && ClassUtils.getMethod(type, "toString").getDeclaringClass() == Object.class) {
+            throw defaultText(source, type);
+        }
     }
 
-    /** Returns all that is wrong, including what fails only some calls, or makes them share a key. */
-    Set<String> mistakes() {
-        return mistakes;
+    static IllegalArgumentException defaultText(String source, Class<?> type) {
+        return new IllegalArgumentException(source + " has the default toString of " + type.getTypeName() + ", which does not identify a value; "
+                + "use an id, as in #{#order.id}, or give the class a toString, or if its hash is meant, write it as in #{#order.hashCode()}");
     }
 
-    /**
-     * A hash tag or a channel's name is no mistake, so the text must resemble a parameter that the key does not use. In a constant key,
-     * it is enough that it looks like an id or a position.
-     */
-    private void checkLiteral(Matcher text, boolean constant) {
+    /** Checks the parameters that every call turns into text. */
+    private static void checkParameters(SpelNode node, Parameters parameters) {
+        for (int i = 0; node instanceof OpPlus && i < node.getChildCount(); i++) {
+            checkParameters(node.getChild(i), parameters);
+        }
+        Integer position = node instanceof VariableReference ? parameters.position(node.toStringAST().substring(1)) : null;
+        if (position != null) {
+            checkType(node.toStringAST(), parameters.type(position), Modifier.isFinal(parameters.type(position).getModifiers()));
+        }
+    }
+
+    /** A hash tag or a channel's name is no mistake, so the text must resemble a parameter that the key lacks, or look like an id. */
+    private static void checkLiteral(Matcher text, Set<Integer> used, Parameters parameters) {
         boolean braced = text.group("braced") != null;
         String word = text.group(braced ? "braced" : "word");
-        Integer position = braced && !constant ? parameters.position(word) : parameters.resembling(word);
-        String advice = text.group() + " is plain text, so calls with different arguments lock the same key; write ";
-        if (position != null && !used.contains(position)) {
-            mistakes.add(advice + "#{#" + parameters.name(position) + text.group(braced ? "bracedPath" : "path") + "}");
-        } else if (constant && !parameters.isEmpty() && ID_OR_POSITION.matcher(word).matches()) {
-            mistakes.add(advice + "an expression such as #{#" + parameters.name(0) + "}");
+        String path = text.group(braced ? "bracedPath" : "path");
+        Integer named = parameters.position(word);
+        Integer position = braced && !used.isEmpty() ? named : parameters.resembling(word);
+        String problem = text.group() + " is plain text, so calls with different arguments would lock the same key; write ";
+        String asText = ", or #{'" + text.group() + "'} if that text is meant";
+        if (position != null && (!used.contains(position) || (!braced && named != null))) {
+            throw new IllegalArgumentException(problem + "#{#" + parameters.name(position) + path + "}" + asText);
         }
-    }
-
-    /**
-     * Records the mistakes in the node, and returns one that fails each evaluation of it, or null.
-     *
-     * @param isMember whether it follows a dot
-     * @param nested whether a bare name in it can be valid, as an element's property or a map's key
-     */
-    private @Nullable String visit(SpelNode node, boolean isMember, boolean nested) {
-        String certain = !isMember && !nested && memberName(node) != null ? parameters.unknown(node.toStringAST()) : problemOf(node, nested);
-        if (certain != null) {
-            mistakes.add(certain);
+        for (int i = 0; position == null && ID_OR_POSITION.matcher(word + path).matches() && i < parameters.count(); i++) {
+            Assert.isTrue(used.contains(i), problem + "an expression such as #{#" + parameters.name(i) + "}" + asText);
         }
-        boolean loops = node instanceof Selection || node instanceof Projection;
-        boolean nests = nested || loops || node instanceof Indexer || node instanceof InlineMap;
-        boolean branches = node instanceof Ternary || node instanceof Elvis || node instanceof OpAnd || node instanceof OpOr;
-        boolean reached = !loops;
-        int failedChildren = 0;
-        for (int i = node instanceof Assign ? 1 : 0; i < node.getChildCount(); i++) {
-            SpelNode child = node.getChild(i);
-            reached = reached && !isNullSafe(child) && !(branches && i > 0);
-            String problem = visit(child, node instanceof CompoundExpression && i > 0, nests);
-            failedChildren += problem == null ? 0 : 1;
-            if (reached || (node instanceof Ternary && failedChildren == 2)) {
-                certain = first(certain, problem);
-            }
-        }
-        return certain;
-    }
-
-    private @Nullable String problemOf(SpelNode node, boolean nested) {
-        if (node instanceof BeanReference bean) {
-            return isBean.test(bean.getName()) ? null : "there is no bean named " + bean.getName();
-        }
-        if (node instanceof CompoundExpression && !isNullSafe(node.getChild(1))) {
-            return problemOfMember(node.getChild(0), node.getChild(1), nested);
-        }
-        if (!(node instanceof VariableReference || node instanceof FunctionReference) || isRoot(node, false)) {
-            return null;
-        }
-        String variable = node.toStringAST().split("\\(", 2)[0];
-        Integer position = parameters.position(variable.substring(1));
-        if (position == null) {
-            return parameters.unknown(variable);
-        }
-        used.add(position);
-        return null;
-    }
-
-    private @Nullable String problemOfMember(SpelNode target, SpelNode member, boolean nested) {
-        String name = memberName(member);
-        if (name == null) {
-            return null;
-        }
-        if (isRoot(target, nested)) {
-            return parameters.unknown(target.toStringAST());
-        }
-        Class<?> type = exactType(target);
-        // SpEL adds members to arrays and classes, and finds a Kotlin class's properties under other names.
-        if (type == null || type == Class.class || KotlinDetector.isKotlinType(type)
-                || !(type.isRecord() || type.getName().startsWith("java."))) {
-            return null;
-        }
-        Pattern accessor = Pattern.compile("(?iu)(get|is)?" + Pattern.quote(name));
-        boolean found = Stream.<Member>concat(Stream.of(type.getMethods()), Stream.of(type.getFields()))
-                .map(Member::getName).anyMatch(accessor.asMatchPredicate());
-        return found ? null : target.toStringAST() + " has the type " + type.getSimpleName() + ", which has no public member " + name;
-    }
-
-    /** Returns why a value that always becomes text never can, or null. */
-    private @Nullable String checkText(SpelNode node) {
-        if (node instanceof OpPlus && node.getChildCount() == 2) {
-            return first(checkText(node.getChild(0)), checkText(node.getChild(1)));
-        }
-        Class<?> type = exactType(node);
-        if (type != null && !KeyTemplate.hasText(type)) {
-            return KeyTemplate.withoutText(node.toStringAST(), type);
-        }
-        return isRoot(node, false) ? parameters.unknown(node.toStringAST()) : null;
-    }
-
-    /** Returns the type of a parameter if it can have no subclass, and otherwise null. */
-    private @Nullable Class<?> exactType(SpelNode node) {
-        Integer position = node instanceof VariableReference ? parameters.position(node.toStringAST().substring(1)) : null;
-        return position != null && Modifier.isFinal(parameters.type(position).getModifiers()) ? parameters.type(position) : null;
-    }
-
-    /** A key has no root object, so this variable is null. */
-    private static boolean isRoot(SpelNode node, boolean nested) {
-        return node instanceof VariableReference && (node.toStringAST().equals("#root") || (!nested && node.toStringAST().equals("#this")));
-    }
-
-    private static @Nullable String memberName(SpelNode node) {
-        if (node instanceof MethodReference method) {
-            return method.getName();
-        }
-        return node instanceof PropertyOrFieldReference property ? property.getName() : null;
-    }
-
-    private static boolean isNullSafe(SpelNode node) {
-        return node instanceof SpelNodeImpl step && step.isNullSafe();
-    }
-
-    private static @Nullable String first(@Nullable String one, @Nullable String other) {
-        return one != null ? one : other;
     }
 }

@@ -7,7 +7,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
@@ -25,14 +24,12 @@ import org.springframework.util.ReflectionUtils;
 /** Finds the {@link HoldfastLock} methods, and intercepts them. Spring creates advisors early, so it depends on no bean. */
 @SuppressWarnings("serial") // it is never serialized
 final class LockAdvisor extends StaticMethodMatcherPointcutAdvisor implements ApplicationContextAware {
-    static final String TRANSACTION_ADVISOR = "org.springframework.transaction.config.internalTransactionAdvisor";
+    private static final String TRANSACTION_ADVISOR = "org.springframework.transaction.config.internalTransactionAdvisor";
 
     @SuppressWarnings("NullAway.Init")
     private ApplicationContext context;
     private final Map<Class<?>, Map<Method, LockedMethod>> byClass = new ConcurrentHashMap<>();
-    private final Set<Method> reviewed = ConcurrentHashMap.newKeySet(); // the annotated methods whose keys have had their warning, if any
     private volatile @Nullable Holdfast client;
-    private volatile boolean started;
 
     LockAdvisor() {
         setClassFilter(type -> !methodsOf(type).isEmpty());
@@ -76,25 +73,6 @@ final class LockAdvisor extends StaticMethodMatcherPointcutAdvisor implements Ap
         });
     }
 
-    /** Returns the locked methods of all classes that it has seen, including those of a factory bean's products. */
-    List<LockedMethod> methods() {
-        return byClass.values().stream().flatMap(methods -> methods.values().stream()).toList();
-    }
-
-    /** Call it once all beans are registered, because a key can refer to any. A class that appears later gets its warnings when it is called. */
-    void checkKeys() {
-        methods().forEach(LockedMethod::checkKey);
-        methods().forEach(this::warnOfKey);
-        started = true;
-    }
-
-    private void warnOfKey(LockedMethod method) {
-        boolean first = reviewed.add(method.annotated);
-        if (first) {
-            method.warnOfKey();
-        }
-    }
-
     @Nullable LockedMethod find(Method method, Class<?> type) {
         return methodsOf(type).get(AopUtils.getMostSpecificMethod(method, type));
     }
@@ -102,9 +80,6 @@ final class LockAdvisor extends StaticMethodMatcherPointcutAdvisor implements Ap
     private @Nullable Object invoke(MethodInvocation call) throws Throwable {
         Class<?> type = Objects.requireNonNull(call.getThis()).getClass();
         LockedMethod method = Objects.requireNonNull(find(call.getMethod(), type));
-        if (started && !reviewed.contains(method.annotated)) {
-            warnOfKey(method);
-        }
         return new LockedCall(method, method.lockFor(client(), call.getArguments()), call).run();
     }
 

@@ -4,9 +4,10 @@ import java.lang.reflect.Modifier;
 import java.util.Arrays;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
-import org.apache.commons.logging.LogFactory;
+import org.jspecify.annotations.Nullable;
 import org.springframework.aop.framework.autoproxy.AbstractAdvisorAutoProxyCreator;
 import org.springframework.aop.support.AopUtils;
+import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
@@ -14,7 +15,7 @@ import org.springframework.beans.factory.config.SmartInstantiationAwareBeanPostP
 import org.springframework.beans.factory.support.DefaultListableBeanFactory;
 import org.springframework.core.PriorityOrdered;
 
-/** Fails the start if a {@link HoldfastLock} method would not be locked as promised, even that of a lazy bean, and warns if it may not be. */
+/** Fails the start if a {@link HoldfastLock} method would not be locked as promised, even that of a lazy bean. */
 @SuppressWarnings("NullAway.Init")
 final class LockValidator implements BeanFactoryPostProcessor, PriorityOrdered, SmartInitializingSingleton {
     private DefaultListableBeanFactory beans;
@@ -31,6 +32,9 @@ final class LockValidator implements BeanFactoryPostProcessor, PriorityOrdered, 
     public void postProcessBeanFactory(ConfigurableListableBeanFactory factory) {
         beans = (DefaultListableBeanFactory) factory;
         advisor = factory.getBean(HoldfastLockAutoConfiguration.ADVISOR, LockAdvisor.class);
+        for (BeanFactory each = factory; each instanceof ConfigurableListableBeanFactory level; each = level.getParentBeanFactory()) {
+            Arrays.stream(level.getSingletonNames()).map(level::getSingleton).forEach(LockValidator::watchTransactions);
+        }
         factory.addBeanPostProcessor(new SmartInstantiationAwareBeanPostProcessor() {
             @Override
             public Object getEarlyBeanReference(Object bean, String name) {
@@ -48,7 +52,19 @@ final class LockValidator implements BeanFactoryPostProcessor, PriorityOrdered, 
                 }
                 return bean;
             }
+
+            @Override
+            public Object postProcessAfterInitialization(Object bean, String name) {
+                watchTransactions(bean);
+                return bean;
+            }
         });
+    }
+
+    private static void watchTransactions(@Nullable Object bean) {
+        if (LockedMethod.HAS_TRANSACTIONS) {
+            Transactions.watch(bean);
+        }
     }
 
     @Override
@@ -60,13 +76,10 @@ final class LockValidator implements BeanFactoryPostProcessor, PriorityOrdered, 
                 check(name, type);
             }
         }
-        advisor.checkKeys();
-        if (!advisor.methods().isEmpty() && OpenInView.isOn(beans)) {
-            LogFactory.getLog(HoldfastLock.class).warn(OpenInView.WARNING);
-        }
     }
 
     private void checkDefinition(String name, Class<?> type, LockedMethod method) {
+        method.checkOpenInView();
         if (beans.containsBeanDefinition(name)) {
             method.checkWith(beans.getMergedBeanDefinition(name), type);
         }

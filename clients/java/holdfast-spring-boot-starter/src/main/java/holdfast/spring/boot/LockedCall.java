@@ -10,19 +10,20 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.Phaser;
 import org.aopalliance.intercept.MethodInvocation;
+import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
 import org.springframework.util.ReflectionUtils;
 
 /** One call of a {@link HoldfastLock} method, from the acquire to the release. */
 record LockedCall(LockedMethod method, FencedLock lock, MethodInvocation call) {
     @Nullable Object run() throws Throwable {
+        if (lock.getHoldCount() == 0) { // a reentered lock outlasts the call
+            method.checkCallersTransaction(call);
+        }
         acquire();
         Throwable failure = null;
         try {
-            if (lock.getHoldCount() <= 1) {
-                method.warnOfOpenTransaction(call);
-            }
-            Object result = CurrentLock.proceedWith(lock.grant(), call);
+            Object result = proceed();
             if (result instanceof Future<?> future) {
                 failure = await(future);
             }
@@ -32,6 +33,15 @@ record LockedCall(LockedMethod method, FencedLock lock, MethodInvocation call) {
             throw thrown;
         } finally {
             release(failure);
+        }
+    }
+
+    private @Nullable Object proceed() throws Throwable {
+        CurrentLock.enter(lock);
+        try {
+            return LockedMethod.HAS_TRANSACTIONS ? Transactions.proceed(call) : call.proceed();
+        } finally {
+            CurrentLock.exit();
         }
     }
 
@@ -78,7 +88,7 @@ record LockedCall(LockedMethod method, FencedLock lock, MethodInvocation call) {
             }
             failure.addSuppressed(loss);
         } catch (HoldfastException e) {
-            method.warn("the release has failed: " + e.getMessage());
+            LogFactory.getLog(HoldfastLock.class).warn(method.name + ": the release has failed: " + e.getMessage());
         }
     }
 }

@@ -12,12 +12,9 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Future;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.aopalliance.intercept.MethodInvocation;
-import org.apache.commons.logging.Log;
-import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.InitializingBean;
@@ -37,21 +34,18 @@ import org.springframework.util.ClassUtils;
 
 /** A {@link HoldfastLock} method of one class, with its validated attributes. Every error names the method. */
 final class LockedMethod {
-    private static final Log LOG = LogFactory.getLog(HoldfastLock.class);
-    private static final boolean HAS_TRANSACTIONS =
+    static final boolean HAS_TRANSACTIONS =
             ClassUtils.isPresent("org.springframework.transaction.support.TransactionSynchronizationManager", LockedMethod.class.getClassLoader());
     /** Reactive types that Spring's registry knows only with Reactor, and the results that Spring MVC completes later. */
     private static final Set<String> DEFERRED_TYPES = Set.of("java.util.concurrent.Flow$Publisher", "org.reactivestreams.Publisher",
             "kotlinx.coroutines.flow.Flow", "kotlinx.coroutines.Job", "java.util.concurrent.Callable",
             "org.springframework.web.context.request.async.DeferredResult", "org.springframework.web.context.request.async.WebAsyncTask");
+    private static final String OPEN_IN_VIEW = "spring.jpa.open-in-view";
     private static final String LIFECYCLE = "a proxy cannot intercept an init or destroy method; call another bean, or use an ApplicationRunner";
 
     final String name;
     final Duration maxWait;
-    final Method annotated; // the key uses its parameters' names, which an override may change
 
-    private final AtomicBoolean warnedOfTransaction = new AtomicBoolean();
-    private final AtomicBoolean warnedOfCollection = new AtomicBoolean();
     private final Method method;
     private final MergedAnnotation<HoldfastLock> annotation;
     private final ApplicationContext context;
@@ -65,7 +59,7 @@ final class LockedMethod {
         name = "@HoldfastLock on " + ClassUtils.getQualifiedMethodName(method, type);
         checkInterceptable(type);
         checkEndsWithItsWork(type);
-        annotated = (Method) Objects.requireNonNull(annotation.getSource());
+        Method annotated = (Method) Objects.requireNonNull(annotation.getSource()); // an override may rename the key's parameters
         long locks = MergedAnnotations.from(annotated).stream(HoldfastLock.class).map(MergedAnnotation::getMetaTypes).distinct().count();
         require(locks <= 1, "its annotations contain more than one lock; keep one, or use Holdfast.acquireAll");
         key = attribute("key", text -> new KeyTemplate(text, annotated));
@@ -77,42 +71,20 @@ final class LockedMethod {
     }
 
     FencedLock lockFor(Holdfast client, @Nullable Object[] arguments) {
-        return explained("key", () -> client.lock(key.evaluate(arguments, new BeanFactoryResolver(context), this::warnOfCollection), options));
+        return explained("key", () -> client.lock(key.evaluate(arguments, new BeanFactoryResolver(context)), options));
     }
 
-    /** Throws if the key would fail at every call. */
-    void checkKey() {
-        String failure = new KeyReview(key, context::containsBean).failure();
-        require(failure == null, "key: " + failure);
+    void checkCallersTransaction(MethodInvocation call) {
+        require(!HAS_TRANSACTIONS || !Transactions.joinsOpenOne(call, context),
+                "it is called inside an open transaction, which may have read stale data and would commit after the release; lock the caller, "
+                + "or give this method @Transactional(propagation = REQUIRES_NEW), or NOT_SUPPORTED if it uses no database");
     }
 
-    void warnOfKey() {
-        Set<String> mistakes = new KeyReview(key, context::containsBean).mistakes();
-        if (!mistakes.isEmpty()) {
-            warn("key: " + String.join(". ", mistakes));
-        }
-    }
-
-    void warnOfOpenTransaction(MethodInvocation call) {
-        if (HAS_TRANSACTIONS && !warnedOfTransaction.get() && CallersTransaction.isJoinedBy(call, context)) {
-            warnOnce(warnedOfTransaction, "the caller's transaction is already open, so the lock may be released before the commit, "
-                    + "and the next holder can read old data; take the lock outside that transaction");
-        }
-    }
-
-    void warn(String problem) {
-        LOG.warn(name + ": " + problem);
-    }
-
-    private void warnOfCollection(String problem) {
-        warnOnce(warnedOfCollection, "key: " + problem);
-    }
-
-    private void warnOnce(AtomicBoolean warned, String problem) {
-        boolean repeated = warned.getAndSet(true);
-        if (!repeated) {
-            warn(problem);
-        }
+    /** Boot defines that bean unless the property is false, or the application has an open-in-view filter or interceptor of its own. */
+    void checkOpenInView() {
+        require(!context.containsBean("openEntityManagerInViewInterceptorConfigurer") || context.getEnvironment().containsProperty(OPEN_IN_VIEW),
+                "open-in-view is on by default, so the method would get the stale copy of an entity that its request has read before the lock; "
+                + "set " + OPEN_IN_VIEW + "=false, or set it to true if no request does that");
     }
 
     /** Checks that there is a client, and that it accepts the key's literal text. Nothing is sent. */

@@ -4,8 +4,9 @@ import java.lang.reflect.Method;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
+import java.util.Set;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.springframework.core.DefaultParameterNameDiscoverer;
 import org.springframework.util.ClassUtils;
@@ -30,17 +31,12 @@ final class Parameters {
         }
     }
 
-    boolean isEmpty() {
-        return names.isEmpty();
+    int count() {
+        return names.size();
     }
 
     @Nullable Integer position(String variable) {
         return positions.get(variable);
-    }
-
-    /** Returns whether it is a name, or a position as in {@code p0}. */
-    boolean hasNameOrP(String variable) {
-        return names.contains(variable) || (variable.startsWith("p") && positions.containsKey(variable));
     }
 
     String name(int position) {
@@ -59,34 +55,20 @@ final class Parameters {
         return word + " names no parameter; write #" + String.join(" or #", names) + (named ? "" : ", or compile with -parameters to use names");
     }
 
-    /** Returns the parameter that the word names, or else one that it names with a typo or a qualifier, as orderId does id. */
+    /** Returns the parameter that the word names, or else one with the same letters or a qualifier, as idd and orderId have for id. */
     @Nullable Integer resembling(String word) {
         Integer position = positions.get(word);
         for (int i = 0; named && position == null && i < names.size(); i++) {
             String name = names.get(i);
             boolean qualified = word.endsWith(StringUtils.capitalize(name)) || name.endsWith(StringUtils.capitalize(word));
-            if (qualified || isTypo(word.toLowerCase(Locale.ROOT), name.toLowerCase(Locale.ROOT))) {
+            if (qualified || letters(word).equals(letters(name))) {
                 position = i;
             }
         }
         return position;
     }
 
-    /** They differ in at most one character and share at least two, or two neighbors are swapped. */
-    private static boolean isTypo(String word, String name) {
-        int shorter = Math.min(word.length(), name.length());
-        int prefix = 0;
-        while (prefix < shorter && word.charAt(prefix) == name.charAt(prefix)) {
-            prefix++;
-        }
-        int suffix = 0;
-        while (prefix + suffix < shorter && word.charAt(word.length() - 1 - suffix) == name.charAt(name.length() - 1 - suffix)) {
-            suffix++;
-        }
-        int differing = Math.max(word.length(), name.length()) - prefix - suffix;
-        if (differing == 2 && word.length() == name.length()) {
-            return word.charAt(prefix) == name.charAt(prefix + 1) && word.charAt(prefix + 1) == name.charAt(prefix);
-        }
-        return differing <= 1 && prefix + suffix >= 2;
+    private static Set<Integer> letters(String word) {
+        return word.chars().mapToObj(Character::toLowerCase).collect(Collectors.toSet());
     }
 }

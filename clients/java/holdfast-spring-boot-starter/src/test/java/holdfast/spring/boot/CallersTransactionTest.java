@@ -1,18 +1,25 @@
 package holdfast.spring.boot;
 
-import static holdfast.spring.boot.IgnoredPropertiesTest.logOf;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assertions.fail;
 
 import holdfast.testing.Cluster;
 import java.lang.annotation.Retention;
 import java.lang.annotation.RetentionPolicy;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
 import javax.sql.DataSource;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Primary;
 import org.springframework.jdbc.core.JdbcTemplate;
@@ -22,9 +29,11 @@ import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.annotation.EnableTransactionManagement;
 import org.springframework.transaction.annotation.Propagation;
 import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.transaction.support.TransactionTemplate;
 
-/** A call inside a transaction gets a warning exactly if its write is still uncommitted at the release. It needs TransactionTest's database. */
+/** A call inside a transaction commits its write before the release, or is refused. It needs TransactionTest's database. */
 @EnabledIfSystemProperty(named = "test.postgres", matches = ".+")
 class CallersTransactionTest extends ApplicationTestBase {
     private final JdbcTemplate observer = new JdbcTemplate(new Database().dataSource());
@@ -61,14 +70,6 @@ class CallersTransactionTest extends ApplicationTestBase {
     static class Suspending extends Joining {
         @Override
         @Transactional(propagation = Propagation.NOT_SUPPORTED)
-        public void work(Runnable write) {
-            write.run();
-        }
-    }
-
-    static class OtherManager extends Joining {
-        @Override
-        @Transactional(transactionManager = "other", propagation = Propagation.REQUIRES_NEW)
         public void work(Runnable write) {
             write.run();
         }
@@ -142,27 +143,73 @@ class CallersTransactionTest extends ApplicationTestBase {
                 Arguments.of(Separate.class, Database.class, true),
                 Arguments.of(Separate.class, Ordered.class, true),
                 Arguments.of(Suspending.class, Database.class, true),
+                Arguments.of(Separate.class, TwoManagers.class, true),
+                Arguments.of(Suspending.class, TwoManagers.class, true),
                 Arguments.of(OnTheClass.class, Database.class, true),
                 Arguments.of(Jakarta.class, Database.class, true),
                 Arguments.of(Composed.class, Database.class, true),
                 Arguments.of(Joining.class, Database.class, false),
                 Arguments.of(Nested.class, Database.class, false),
                 Arguments.of(OverridesItsClass.class, Database.class, false),
-                Arguments.of(OtherManager.class, TwoManagers.class, false));
+                Arguments.of(Joining.class, TwoManagers.class, false));
+    }
+
+    @BeforeEach
+    void createTable() {
+        observer.execute("DROP TABLE IF EXISTS orders; CREATE TABLE orders (id bigint)");
     }
 
     @ParameterizedTest
     @MethodSource("cases")
-    void warnsUnlessTheWriteIsCommitted(Class<?> type, Class<?> configuration, boolean safe) {
-        observer.execute("DROP TABLE IF EXISTS orders; CREATE TABLE orders (id bigint)");
-        Map<String, Object> variables = Map.of("HOLDFAST_ADDRS", server.address(0), "HOLDFAST_AUTH_TOKEN", Cluster.TOKEN);
-        try (var application = builder(configuration, variables, "logging.level.holdfast=warn").sources(type).run()) {
-            JdbcTemplate db = application.getBean(JdbcTemplate.class);
-            String log = logOf(() -> new TransactionTemplate(application.getBean(PlatformTransactionManager.class)).executeWithoutResult(status -> {
-                application.getBean(Work.class).work(() -> db.update("INSERT INTO orders VALUES (1)"));
-                assertEquals(safe ? 1 : 0, observer.queryForObject("SELECT count(*) FROM orders", Integer.class));
-            }));
-            assertEquals(!safe, log.contains(".work: the caller's transaction"), log);
+    void commitsOrIsRefused(Class<?> type, Class<?> configuration, boolean accepted) {
+        try (var application = startWith(type, configuration)) {
+            new TransactionTemplate(application.getBean(PlatformTransactionManager.class)).executeWithoutResult(status -> {
+                if (accepted) {
+                    assertEquals(1, insert(application));
+                } else {
+                    var error = assertThrows(IllegalStateException.class, () -> application.getBean(Work.class).work(() -> fail("it has run")));
+                    assertTrue(error.getMessage().contains(".work: it is called inside an open transaction"), error.getMessage());
+                }
+            });
         }
+    }
+
+    @ParameterizedTest
+    @ValueSource(classes = {Joining.class, Separate.class})
+    void callAfterTheEndOfATransactionCommitsUnderItsLock(Class<?> type) {
+        try (var application = startWith(type, Database.class)) {
+            List<Integer> counts = new ArrayList<>(); // Spring swallows what a callback throws
+            TransactionSynchronization callbacks = new TransactionSynchronization() {
+                @Override
+                public void afterCommit() {
+                    counts.add(insert(application));
+                }
+
+                @Override
+                public void afterCompletion(int status) {
+                    counts.add(insert(application));
+                    counts.add(insert(application));
+                }
+            };
+            for (boolean rollback : List.of(false, true)) {
+                application.getBean(TransactionTemplate.class).executeWithoutResult(status -> {
+                    TransactionSynchronizationManager.registerSynchronization(callbacks);
+                    if (rollback) {
+                        status.setRollbackOnly();
+                    }
+                });
+            }
+            assertEquals(List.of(1, 2, 3, 4, 5), counts);
+        }
+    }
+
+    /** Returns how many rows the next holder sees. */
+    private int insert(ConfigurableApplicationContext application) {
+        application.getBean(Work.class).work(() -> application.getBean(JdbcTemplate.class).update("INSERT INTO orders VALUES (1)"));
+        return observer.queryForObject("SELECT count(*) FROM orders", Integer.class);
+    }
+
+    private static ConfigurableApplicationContext startWith(Class<?> type, Class<?> configuration) {
+        return builder(configuration, Map.of("HOLDFAST_ADDRS", server.address(0), "HOLDFAST_AUTH_TOKEN", Cluster.TOKEN)).sources(type).run();
     }
 }

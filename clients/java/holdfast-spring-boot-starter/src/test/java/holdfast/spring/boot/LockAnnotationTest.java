@@ -29,7 +29,9 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -75,6 +77,11 @@ class LockAnnotationTest extends ApplicationTestBase {
             return CurrentLock.grant().key();
         }
 
+        @HoldfastLock(key = "#{@names.apply(#id) + '/' + #id}")
+        public String named(String id) {
+            return CurrentLock.grant().key();
+        }
+
         @Cacheable("orders")
         @HoldfastLock(key = "orders/#{#id}", maxWait = "0s")
         public long cached(String id) {
@@ -107,6 +114,12 @@ class LockAnnotationTest extends ApplicationTestBase {
     @EnableCaching
     @Import(Orders.class)
     static class Shop extends Plain {
+        @Bean
+        UnaryOperator<String> names() {
+            AtomicInteger calls = new AtomicInteger();
+            return id -> "call-" + calls.incrementAndGet();
+        }
+
         @Bean
         CacheManager caches() {
             return new ConcurrentMapCacheManager();
@@ -150,6 +163,12 @@ class LockAnnotationTest extends ApplicationTestBase {
     void composedAnnotationLocksWithItsAttributesAndAliases() {
         assertEquals(key, orders.composed(id).key());
         assertEquals("archive/" + id, orders.aliased(id));
+    }
+
+    @Test
+    void keyIsEvaluatedOnceForEachCall() {
+        assertEquals("call-1/" + id, orders.named(id));
+        assertEquals("call-2/" + id, orders.named(id));
     }
 
     @Test

@@ -87,13 +87,8 @@ class LockStartTest extends ApplicationTestBase {
         void work(String id) {}
     }
 
-    static class Misspelled {
-        @HoldfastLock(key = "orders/#{#idd}")
-        void work(String id) {}
-    }
-
-    static class MissingBean {
-        @HoldfastLock(key = "orders/#{@missing.of(#id)}")
+    static class Route {
+        @HoldfastLock(key = "${folder:orders}/{id}")
         void work(String id) {}
     }
 
@@ -289,9 +284,8 @@ class LockStartTest extends ApplicationTestBase {
                 Arguments.of(EmptyKey.class, "key: must not be empty"),
                 Arguments.of(Unclosed.class, "key: "),
                 Arguments.of(Control.class, "control characters"),
-                Arguments.of(NoBraces.class, "inside #{...}"),
-                Arguments.of(Misspelled.class, "key: #idd names no parameter; write #id"),
-                Arguments.of(MissingBean.class, "no bean named missing"),
+                Arguments.of(NoBraces.class, "key: #id is plain text"),
+                Arguments.of(Route.class, "key: {id} is plain text"),
                 Arguments.of(Varargs.class, "acquireAll"),
                 Arguments.of(TwoLocks.class, "more than one lock"),
                 Arguments.of(Placeholder.class, "missing"),

@@ -87,7 +87,7 @@ class TestConfigurationTest extends ApplicationTestBase {
     void internalBeansTakeNoNameThatAnApplicationMayUse(Class<?> source) {
         try (var application = start(source)) {
             assertEquals(List.of(), Stream.of(application.getBeanDefinitionNames())
-                    .filter(name -> name.matches("holdfast\\w+") && !name.equals("holdfastMetrics")).toList());
+                    .filter(name -> name.matches("holdfast(?!Metrics$|LockProvider$|LockRegistry$)\\w+")).toList());
         }
     }
 

@@ -1,11 +1,10 @@
 package holdfast.spring.boot;
 
-import static holdfast.spring.boot.IgnoredPropertiesTest.logOf;
 import static holdfast.testing.Cluster.await;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
-import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import holdfast.Grant;
 import holdfast.Holdfast;
 import holdfast.LockLostException;
 import holdfast.NoActiveException;
@@ -28,13 +27,17 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Import;
 import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
 import org.springframework.transaction.annotation.EnableTransactionManagement;
 import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.support.TransactionTemplate;
 
 /** Locks and transactions, on the PostgreSQL whose JDBC URL is in the property test.postgres. TestJavaClient starts one. */
 @EnabledIfSystemProperty(named = "test.postgres", matches = ".+")
@@ -53,6 +56,11 @@ class TransactionTest extends ApplicationTestBase {
         @Transactional
         public void locked(long id, Runnable work) {
             work.run();
+        }
+
+        @HoldfastLock(key = "outer")
+        public void lockedWithoutTransaction(Callable<?> work) throws Exception {
+            work.call();
         }
 
         @Transactional(rollbackFor = Exception.class)
@@ -88,6 +96,22 @@ class TransactionTest extends ApplicationTestBase {
 
     @EnableTransactionManagement(order = 0)
     static class ShopWithAnOrder extends Shop {}
+
+    static class OwnManager extends Shop {
+        @Bean
+        DataSourceTransactionManager manager(DataSource dataSource) {
+            DataSourceTransactionManager manager = new DataSourceTransactionManager(dataSource);
+            manager.setTransactionExecutionListeners(List.of());
+            return manager;
+        }
+    }
+
+    static class OwnTemplate extends Shop {
+        @Bean
+        TransactionTemplate template(DataSource dataSource) {
+            return new TransactionTemplate(new DataSourceTransactionManager(dataSource));
+        }
+    }
 
     /** A commit takes 20 ms, so a release that preceded it would let the next holder read the old row. */
     @BeforeEach
@@ -180,15 +204,52 @@ class TransactionTest extends ApplicationTestBase {
     }
 
     @Test
-    void warnsOnceForEachMethodOfACallersTransaction() {
-        try (var application = start(Shop.class, "logging.level.holdfast=warn")) {
+    void lockedTransactionMayReenterItsKeyButTakeNoOther() {
+        try (var application = start(Shop.class)) {
             Steps steps = application.getBean(Steps.class);
             OrderService orders = application.getBean(OrderService.class);
-            assertEquals("", logOf(() -> steps.locked(0, () -> orders.addItem(0))));
-            assertTrue(logOf(() -> steps.locked(0, () -> orders.addItem(1))).contains("OrderService.addItem: the caller's transaction"));
-            assertEquals("", logOf(() -> steps.locked(0, () -> orders.addItem(1))));
-            assertTrue(logOf(() -> steps.locked(0, () -> steps.clear(1))).contains("Steps.clear: the caller's transaction"));
+            steps.locked(0, () -> orders.addItem(0));
+            assertThrows(IllegalStateException.class, () -> steps.locked(0, () -> orders.addItem(1)));
+            assertEquals(List.of(1, 0), items());
         }
+    }
+
+    @ParameterizedTest
+    @ValueSource(classes = {Shop.class, OwnManager.class, OwnTemplate.class})
+    void knownLossRollsBack(Class<?> source) {
+        try (var application = start(source)) {
+            Steps steps = application.getBean(Steps.class);
+            OrderService orders = application.getBean(OrderService.class);
+            assertThrows(LockLostException.class, () -> steps.locked(0, () -> {
+                orders.addItem(0);
+                lose();
+            }));
+            assertThrows(LockLostException.class, () -> steps.lockedWithoutTransaction(() -> {
+                steps.moveItemWithTheDefaultRule(() -> {
+                    lose();
+                    throw new InterruptedException();
+                });
+                return null;
+            }));
+            assertEquals(List.of(0, 0), items());
+
+            assertThrows(LockLostException.class, () -> steps.lockedWithoutTransaction(() -> {
+                orders.addItem(1);
+                lose();
+                assertThrows(LockLostException.class, () -> orders.addItem(0)); // under a lock of its own, which is held
+                assertThrows(LockLostException.class, () -> application.getBean(TransactionTemplate.class)
+                        .execute(status -> application.getBean(JdbcTemplate.class).update("UPDATE orders SET items = 9")));
+                return null;
+            }));
+            orders.addItem(1);
+            assertEquals(List.of(0, 2), items());
+        }
+    }
+
+    private static void lose() {
+        Grant grant = CurrentLock.grant();
+        server.forceRelease(grant.key());
+        await("the loss", () -> !grant.isHeld());
     }
 
     private static ConfigurableApplicationContext startAt(Cluster cluster, Class<?> source) {

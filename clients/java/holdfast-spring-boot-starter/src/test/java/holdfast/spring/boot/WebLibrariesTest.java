@@ -2,6 +2,8 @@ package holdfast.spring.boot;
 
 import static holdfast.spring.boot.IgnoredPropertiesTest.logOf;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.Assertions.fail;
 import static org.junit.platform.engine.discovery.DiscoverySelectors.selectClass;
 
@@ -25,6 +27,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.platform.launcher.core.LauncherDiscoveryRequestBuilder;
 import org.junit.platform.launcher.core.LauncherFactory;
 import org.junit.platform.launcher.listeners.SummaryGeneratingListener;
+import org.springframework.core.NestedExceptionUtils;
 import org.springframework.util.ClassUtils;
 
 /** The application in resources/shop, with JPA, Spring MVC and the test slices. Only the Maven executions for this tag have those libraries. */
@@ -53,31 +56,33 @@ class WebLibrariesTest extends ApplicationTestBase {
 
     @ParameterizedTest
     @CsvSource({
-        "1, OrderService, spring.main.lazy-initialization=false",
-        "1, OrderService, spring.main.lazy-initialization=true",
-        "1, OrderService FilterBean, spring.jpa.open-in-view=false",
-        "1, OrderService RegisteredFilter, spring.main.lazy-initialization=true",
-        "0, OrderService DisabledFilter, spring.jpa.open-in-view=false",
-        "0, OrderService, spring.jpa.open-in-view=false",
-        "0, OrderService, spring.main.web-application-type=none",
-        "0, Shop, spring.jpa.open-in-view=true"})
-    void warnsOnceIfOpenInViewIsOnAndAMethodIsLocked(int warnings, String sources, String property) {
+        "true, OrderService, spring.main.lazy-initialization=false",
+        "true, OrderService, spring.main.lazy-initialization=true",
+        "false, OrderService, spring.jpa.open-in-view=false",
+        "false, OrderService, spring.jpa.openInView=true",
+        "false, OrderService OwnFilter, spring.main.lazy-initialization=false",
+        "false, OrderService, spring.main.web-application-type=none",
+        "false, Shop, spring.main.lazy-initialization=false"})
+    void lockedMethodDoesNotStartWithOpenInViewByDefault(boolean refused, String sources, String property) {
         Thread.currentThread().setContextClassLoader(shop); // each test has a thread of its own
         Map<String, Object> variables = Map.of("HOLDFAST_ADDRS", server.address(0), "HOLDFAST_AUTH_TOKEN", Cluster.TOKEN);
         var application = builder(load("Shop"), variables, property, "server.address=127.0.0.1", "server.port=0", "logging.level.holdfast=warn");
         List.of(sources.split(" ")).forEach(name -> application.sources(load(name)));
-        String log = logOf(() -> application.run().close());
-        assertEquals(warnings, log.lines().count(), log);
-        assertEquals(warnings > 0, log.contains("set spring.jpa.open-in-view=false"), log);
+        if (refused) {
+            String message = NestedExceptionUtils.getMostSpecificCause(assertThrows(RuntimeException.class, application::run)).getMessage();
+            assertTrue(message.contains("set spring.jpa.open-in-view=false"), message);
+        } else {
+            assertEquals("", logOf(() -> application.run().close()));
+        }
     }
 
     @Test
-    void sliceWithTheImportsOfTheGuideIsLocked() {
+    void sliceThatImportsTheTestConfigurationIsLocked() {
         Thread.currentThread().setContextClassLoader(shop);
         var results = new SummaryGeneratingListener();
         LauncherFactory.create().execute(LauncherDiscoveryRequestBuilder.request().selectors(selectClass(load("OrderServiceTest"))).build(), results);
         results.getSummary().getFailures().forEach(failure -> fail(failure.getException()));
-        assertEquals(1, results.getSummary().getTestsSucceededCount());
+        assertEquals(2, results.getSummary().getTestsSucceededCount());
     }
 
     private static Class<?> load(String name) {
