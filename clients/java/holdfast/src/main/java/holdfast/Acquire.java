@@ -22,6 +22,8 @@ final class Acquire extends Call<Grant> {
     private final Spec spec;
     private final long began;
     private final long deadline;
+    private List<Hold> enclosing = List.of(); // the caller's blocks of other clients, which may lead to the same cluster
+    private boolean nested; // it has failed because one of them does
     private int drops;
     private long droppedAt; // when the last of them was counted
     private @Nullable Postponed postponed;
@@ -42,9 +44,18 @@ final class Acquire extends Call<Grant> {
 
     @Override
     void checkCaller() {
-        if (deadline >= FOREVER && waitsForCaller()) {
+        if (deadline < FOREVER) {
+            return;
+        }
+        if (waitsForCaller()) {
             throw new IllegalStateException(name() + ": " + NOT_REENTRANT);
         }
+        enclosing = Block.ofOtherClients(core, ticket);
+    }
+
+    @Override
+    RuntimeException forCaller(HoldfastException error) {
+        return nested ? new IllegalStateException(error.getMessage()) : error;
     }
 
     /** Like {@link #run}, but even a limited wait for the calling thread's own lock fails at once. */
@@ -80,6 +91,11 @@ final class Acquire extends Call<Grant> {
 
     @Override
     void sendTo(Connection connection) {
+        if (!enclosing.isEmpty() && enclosing.stream().anyMatch(outer -> outer.isFrom(connection.welcome) && outer.isHeld())) {
+            nested = true;
+            fail(notAcquired("this thread already holds the key through another client"));
+            return;
+        }
         long wait = remainingWait();
         Frame frame = ticket.acquire(wait, core.random());
         if (wait == 0) {
@@ -161,7 +177,8 @@ final class Acquire extends Call<Grant> {
         Connection connection = answered.connection();
         long now = core.loop.now();
         List<Hold> conflicts = core.holds.conflicts(ticket, reply.token);
-        if (start + reply.lease <= now) {
+        Lease lease = new Lease(start, now, reply.lease, leaseAt(connection), now + spec.maxHold());
+        if (lease.lostAt(spec.extendWhile != null) <= now) {
             refuse(answered, reply, "its lease had ended");
         } else if (spec.bound && !connection.binding.confirms(answered, now)) {
             uncertain = true;
@@ -171,7 +188,6 @@ final class Acquire extends Call<Grant> {
         } else {
             conflicts.forEach(Hold::displace);
             Repair.record(answered, ticket, 0);
-            Lease lease = new Lease(start, now, reply.lease, leaseAt(connection), now + spec.maxHold());
             Hold hold = new Hold(core, ticket, reply, lease, connection);
             delivery = () -> {
                 hold.start(answered, reply);

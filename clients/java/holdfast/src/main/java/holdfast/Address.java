@@ -1,5 +1,7 @@
 package holdfast;
 
+import java.net.InetAddress;
+import java.net.UnknownHostException;
 import java.util.LinkedHashSet;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -11,6 +13,7 @@ record Address(String host, int port) {
     private static final int MAX_HOST = 253;
     private static final int MAX_CONFIGURED = 64;
     private static final String IPV6 = "(?=.*::|([^:]*:){6})[\\p{XDigit}:.]+(%[\\w.-]+)?";
+    private static final String IPV4_LOOPBACK = "127(\\.(25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)){3}";
 
     /** Parses HOST:PORT, HOST, [IPv6]:PORT or [IPv6]. Returns null for anything else. */
     static @Nullable Address parse(String text) {
@@ -50,6 +53,18 @@ record Address(String host, int port) {
             throw Checks.invalid(name, "has " + addresses.size() + " addresses; must have 1 to " + MAX_CONFIGURED);
         }
         return addresses;
+    }
+
+    /** Whether the host is a loopback literal or {@code localhost}. Another name is not, whatever it resolves to. */
+    boolean isLoopback() {
+        if (!host.contains(":")) {
+            return host.equalsIgnoreCase("localhost") || host.matches(IPV4_LOOPBACK);
+        }
+        try {
+            return InetAddress.getByName("[" + host + "]").isLoopbackAddress(); // with brackets it is never looked up
+        } catch (UnknownHostException e) {
+            return false;
+        }
     }
 
     private static boolean isPort(String text) {

@@ -1,6 +1,8 @@
 package holdfast;
 
+import java.util.List;
 import java.util.function.Function;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -33,6 +35,17 @@ final class Block {
             }
         }
         return false;
+    }
+
+    /** Returns the holds of other clients under which the calling thread works, and that exclude the ticket on their own cluster. */
+    static List<Hold> ofOtherClients(Core core, Ticket ticket) {
+        List<Hold> holds = List.of();
+        for (Block block = INNERMOST.get(); block != null; block = block.outer) {
+            if (block.hold.core != core && block.hold.excludes(ticket)) {
+                holds = Stream.concat(holds.stream(), Stream.of(block.hold)).toList();
+            }
+        }
+        return holds;
     }
 
     @SuppressWarnings("unchecked") // a checked exception keeps its class

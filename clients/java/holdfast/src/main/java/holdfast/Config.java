@@ -11,25 +11,44 @@ import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/** A client's settings. {@code authToken}, {@code owner} and {@code tls} may block. */
+/**
+ * A client's settings. {@code authToken}, {@code owner} and {@code tls} may block. {@code tls} is null unless TLS is turned on.
+ * {@code tlsOffSetting} is null if it is turned on or off, and otherwise says how the user can turn it off.
+ */
 record Config(List<Address> addresses, boolean configuredOnly, Supplier<String> owner, Supplier<String> authToken,
-        @Nullable TlsSource tls, @Nullable String tlsServerName, long reconnect, long releaseRetry, long pingInterval,
-        long pingTimeout, boolean patient, @Nullable Consumer<Event> observer) {
+        @Nullable TlsSource tls, @Nullable String tlsOffSetting, @Nullable String tlsServerName, long reconnect, long releaseRetry,
+        long pingInterval, long pingTimeout, boolean patient, @Nullable Consumer<Event> observer) {
     static final int MAX_OWNER = 255;
     static final int MAX_AUTH_TOKEN = 4096;
 
     Credentials credentials(Consumer<String> warn) {
-        return new Credentials(hello(), tls == null ? null : tls.context(warn));
+        byte[] token = readToken();
+        Frame hello = Frame.hello(token, owner.get().getBytes(UTF_8));
+        return new Credentials(hello, token.length > 0, tls == null ? null : tls.context(warn));
     }
 
-    private Frame hello() {
+    /** Whether a connection uses TLS only because its auth token would otherwise cross the network in clear text. */
+    boolean needsTlsForToken(Address address, Credentials credentials) {
+        return tlsOffSetting != null && credentials.hasToken() && !address.isLoopback();
+    }
+
+    /** Explains the failure of a TLS connection whose peer has responded in plain text. */
+    String describePlainPeer() {
+        String problem = "the node does not use TLS";
+        if (tlsOffSetting == null) {
+            return problem;
+        }
+        return problem + ", which the client uses because it has an auth token; to send the token in clear text, set " + tlsOffSetting;
+    }
+
+    private byte[] readToken() {
         String token;
         try {
             token = authToken.get();
         } catch (RuntimeException e) { // its message may contain the token
             throw new IllegalStateException("the supplier of the auth token has thrown " + e.getClass().getName());
         }
-        return Frame.hello(Checks.utf8("authToken", token, 0, MAX_AUTH_TOKEN), owner.get().getBytes(UTF_8));
+        return Checks.utf8("authToken", token, 0, MAX_AUTH_TOKEN);
     }
 
     /** Returns host/program:pid. */

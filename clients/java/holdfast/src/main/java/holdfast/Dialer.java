@@ -13,6 +13,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
+import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
 
 /** Looks up a connection's address and credentials on worker threads, and then connects it. */
@@ -34,6 +35,7 @@ final class Dialer {
     private final Map<String, CompletableFuture<InetAddress[]>> lookups = new ConcurrentHashMap<>();
     private final Map<Address, LastSeen> remembered = new LinkedHashMap<>();
     private @Nullable CompletableFuture<Credentials> lastRead;
+    private @Nullable CompletableFuture<SSLContext> systemTls;
 
     Dialer(Core core) {
         this.core = core;
@@ -47,7 +49,7 @@ final class Dialer {
             Loop.cancel(slow);
             InetAddress chosen = ips[Math.floorMod(turn, ips.length)];
             connection.ip = chosen;
-            then(read, connection, credentials -> connection.connect(chosen, credentials));
+            then(read, connection, credentials -> connect(connection, chosen, credentials));
             for (InetAddress other : ips) { // a name may have an address for each node
                 if (!other.equals(chosen) && !core.pool.isHealthy()) {
                     core.pool.dialExtra(connection.address, other, connection.expectation);
@@ -58,7 +60,15 @@ final class Dialer {
 
     void dial(Connection connection, InetAddress ip) {
         connection.ip = ip;
-        then(readCredentials(), connection, credentials -> connection.connect(ip, credentials));
+        then(readCredentials(), connection, credentials -> connect(connection, ip, credentials));
+    }
+
+    private void connect(Connection connection, InetAddress ip, Credentials credentials) {
+        if (core.config.needsTlsForToken(connection.address, credentials)) {
+            then(loadSystemTls(), connection, context -> connection.connect(ip, credentials.hello(), context));
+        } else {
+            connection.connect(ip, credentials.hello(), credentials.tls());
+        }
     }
 
     /** Notes where a name has worked, for use during a DNS outage. */
@@ -106,6 +116,14 @@ final class Dialer {
             lastRead = inWorker(() -> core.config.credentials(core.events::warn));
         }
         return lastRead;
+    }
+
+    /** Loading the JVM's trust store is slow, so only a client that needs it does so. */
+    private CompletableFuture<SSLContext> loadSystemTls() {
+        if (systemTls == null || systemTls.isCompletedExceptionally()) {
+            systemTls = inWorker(() -> new PemFiles(null, null, null).context(core.events::warn));
+        }
+        return systemTls;
     }
 
     private <T> CompletableFuture<T> inWorker(Callable<T> task) {

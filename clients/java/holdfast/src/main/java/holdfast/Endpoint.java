@@ -49,7 +49,8 @@ final class Endpoint {
             return false;
         }
         long now = core.loop.running();
-        boolean tooEarly = core.config.tls() != null && now - connection.dialled < FIRST_TLS_OVERLAP;
+        boolean usesTls = core.config.tls() != null || connection.usesTls;
+        boolean tooEarly = usesTls && now - connection.dialled < FIRST_TLS_OVERLAP;
         return !tooEarly && now - dialled >= OVERLAP && overlapping.size() < MAX_OVERLAPPING;
     }
 

@@ -1,20 +1,18 @@
 package holdfast;
 
-import java.lang.System.Logger.Level;
 import java.nio.file.InvalidPathException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
-import java.util.Objects;
 import java.util.TreeMap;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** Reads the variables that the CLI and the other clients read. */
 final class Environment {
-    private static final String ADDRS = "HOLDFAST_ADDRS";
+    static final String ADDRS = "HOLDFAST_ADDRS";
     private static final List<String> CLI_ONLY = List.of("HOLDFAST_HTTP_ADDRS", "HOLDFAST_ADDR");
 
     /** Names that users may set to select a server, but that no client reads. */
@@ -40,10 +38,11 @@ final class Environment {
         return value.isEmpty() ? null : value;
     }
 
-    List<Address> addresses() {
+    /** {@code setting} is where an error tells the user to list the nodes. */
+    List<Address> addresses(String setting) {
         String list = get(ADDRS);
         if (list == null) {
-            checkFallback();
+            checkFallback(setting);
             return List.of(Address.DEFAULT);
         }
         if (list.contains("@")) { // before it is split, because a password can contain a separator
@@ -68,26 +67,24 @@ final class Environment {
         return bareIpv6 && !entry.matches(".*::(.*[^:])?:\\d+|([^:]+:){8}\\d+") ? "[" + entry + "]" : entry;
     }
 
-    private void checkFallback() {
-        List<String> problems = new ArrayList<>();
+    /** Refuses this machine's node if another server seems to be meant, because a lock there would exclude nobody. */
+    private void checkFallback(String setting) {
+        String advice = "; list the nodes in " + setting;
         for (String name : CLI_ONLY) {
-            if (get(name) != null) { // the CLI's locks would be on another server than ours
-                throw Checks.invalid(ADDRS, "is not set, and this client does not read " + name);
+            if (get(name) != null) {
+                throw Checks.invalid(ADDRS, "is not set, and this client does not read " + name + advice);
             }
         }
         for (String name : List.of(ADDRS, CLI_ONLY.get(0), CLI_ONLY.get(1))) {
             if (variables.containsKey(name)) {
-                problems.add(name + " is set but empty");
+                throw Checks.invalid(name, "is set but empty" + advice);
             }
         }
         for (String guess : GUESSES.split(" ", -1)) {
             String value = get("HOLDFAST_" + guess);
             if (value != null && !value.matches(DEFAULT_LISTENER)) {
-                problems.add("HOLDFAST_" + guess + " is ignored");
+                throw Checks.invalid(ADDRS, "is not set, and this client does not read HOLDFAST_" + guess + advice);
             }
-        }
-        for (String problem : problems) {
-            Events.logger().log(Level.WARNING, problem + ", so this machine (" + Address.DEFAULT + ") is used: list the nodes in " + ADDRS);
         }
     }
 
@@ -105,8 +102,12 @@ final class Environment {
         return () -> token;
     }
 
-    boolean tls() {
-        String value = Objects.requireNonNullElse(get("HOLDFAST_TLS"), "false");
+    /** Returns null if the variable is not set. */
+    @Nullable Boolean tls() {
+        String value = get("HOLDFAST_TLS");
+        if (value == null) {
+            return null;
+        }
         return switch (value.toLowerCase(Locale.ROOT)) {
             case "true", "yes", "on", "1", "t", "y" -> true;
             case "false", "no", "off", "0", "f", "n" -> false;

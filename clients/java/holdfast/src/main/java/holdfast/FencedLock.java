@@ -47,11 +47,10 @@ public final class FencedLock implements Lock {
         if (spec.maxWait != Spec.UNSET) {
             throw Checks.invalid("maxWait", "is not for a Lock; use tryLock with a timeout");
         }
-        spec.extendWhile = Spec.ALWAYS;
         spec.patient = true;
         this.core = core;
         this.key = key;
-        this.spec = spec.checked();
+        this.spec = spec.forBlock();
         mode = spec.shared ? 1 : 0;
     }
 
@@ -215,7 +214,9 @@ public final class FencedLock implements Lock {
     private <E extends Exception> @Nullable NotAcquiredException acquire(long maxWait, Futures.Waiter<Grant, E> waiter) throws E {
         Spec own = spec.copy();
         own.maxWait = maxWait;
-        own.extendWhile = whileAlive(Thread.currentThread());
+        if (own.extendWhile != null) {
+            own.extendWhile = whileAlive(Thread.currentThread());
+        }
         for (int retries = 0;; retries++) {
             try {
                 new Acquire(core, key, own).run(waiter, this::addEntry);

@@ -40,6 +40,8 @@ final class Hold {
     /** Its position in {@link Holds}, or -1. */
     int index = -1;
 
+    private final String cluster;
+    private final String instance; // of the node that has granted it
     private final Runnable advance = this::advance;
     private volatile boolean notifying; // the callback for waiters is running
     private final List<HoldCall> queued = new ArrayList<>(0);
@@ -60,6 +62,8 @@ final class Hold {
         token = reply.token;
         slotNumbers = reply.slotNumbers;
         granted = core.loop.now();
+        cluster = origin.cluster;
+        instance = origin.welcome.instance();
         extendWhile = ticket.spec.extendWhile;
         autoExtends = extendWhile != null;
         grant = new Grant(this);
@@ -86,8 +90,9 @@ final class Hold {
     /** For any thread, even without memory. Returns whether it has ended the hold, which then needs an {@link #advance}. */
     boolean loseIfDue() {
         long now = core.loop.now();
-        if (now >= lease.until()) {
-            return ending.lose(lease.hasReachedMaxHold() ? LossReason.MAX_HOLD : LossReason.EXPIRED);
+        long lostAt = lease.lostAt(autoExtends);
+        if (now >= lostAt) {
+            return ending.lose(lease.reasonAt(lostAt));
         }
         Binding current = binding;
         return current != null && now >= current.validUntil() && ending.lose(LossReason.DISCONNECTED);
@@ -114,6 +119,11 @@ final class Hold {
     /** For any thread. Whether the other ticket has to wait for the end of this hold. */
     boolean excludes(Ticket other) {
         return ticket.key.equals(other.key) && ticket.spec.excludes(other.spec) && isHeld();
+    }
+
+    /** For any thread. Whether the node belongs to the cluster that has granted it, or is the node that has. */
+    boolean isFrom(Welcome node) {
+        return Expectation.lastSeen(cluster, instance).check(node) == null;
     }
 
     /** Whether a server can hold this grant together with that one. */
@@ -190,6 +200,10 @@ final class Hold {
         }
     }
 
+    boolean autoExtends() {
+        return autoExtends;
+    }
+
     /** For any thread. */
     void stopAutoExtend() {
         autoExtends = false;
@@ -214,7 +228,7 @@ final class Hold {
         }
         if (!ending.isOver()) {
             Binding current = binding;
-            long due = Math.min(lease.until(), current == null ? FOREVER : current.validUntil());
+            long due = Math.min(lease.lostAt(autoExtends), current == null ? FOREVER : current.validUntil());
             Loop.cancel(timer);
             timer = core.loop.at(call == null ? Math.min(due, nextAutomaticCall()) : due, advance);
         }
@@ -306,7 +320,7 @@ final class Hold {
 
     void onContended(int waiters) {
         ObjIntConsumer<Grant> callback = ticket.spec.onContended;
-        if (callback != null && !notifying) {
+        if (callback != null && !notifying && ending.loss() == null) {
             WorkerPool.Job job = core.workers.callbacks.prepare(() -> {
                 core.events.call(held -> callback.accept(held, waiters), grant);
                 notifying = false;

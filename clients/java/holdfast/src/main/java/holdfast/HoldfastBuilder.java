@@ -16,7 +16,7 @@ import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
 
-/** The settings of a {@link Holdfast} client. It ignores the environment unless you call {@link #fromEnv}. */
+/** The settings of a {@link Holdfast} client. Without {@link #addresses}, it reads the environment as {@link #fromEnv} does. */
 public final class HoldfastBuilder {
     private @Nullable Map<String, String> variables;
     private @Nullable List<Address> addresses;
@@ -29,6 +29,8 @@ public final class HoldfastBuilder {
     private @Nullable TextFile tlsKey;
     private @Nullable String tlsServerName;
     private @Nullable Consumer<Event> observer;
+    private String addressesSetting = Environment.ADDRS;
+    private @Nullable String tlsSetting;
     private long reconnect = 3 * SECOND;
     private long releaseRetry = 5 * SECOND;
     private long pingInterval = 5 * SECOND;
@@ -40,7 +42,7 @@ public final class HoldfastBuilder {
 
     /**
      * Reads {@code HOLDFAST_ADDRS}, {@code HOLDFAST_AUTH_TOKEN}, {@code HOLDFAST_AUTH_TOKEN_FILE} and the {@code HOLDFAST_TLS}
-     * variables as the CLI does. The other methods override them, in whichever order they are called.
+     * variables as the CLI does, even if you give addresses. The other methods override them, in whichever order they are called.
      */
     public HoldfastBuilder fromEnv() {
         return fromEnv(System.getenv());
@@ -52,7 +54,10 @@ public final class HoldfastBuilder {
         return this;
     }
 
-    /** Sets the nodes, each as {@code host:port} or as a host for port 7620. The default is {@code 127.0.0.1:7620}. */
+    /**
+     * Sets the nodes, each as {@code host:port} or as a host for port 7620. The client then ignores the environment, unless you call
+     * {@link #fromEnv}. The default is {@code HOLDFAST_ADDRS}, or else {@code 127.0.0.1:7620}.
+     */
     public HoldfastBuilder addresses(String... nodes) {
         return addresses(Arrays.asList(Checks.notNull("addresses", nodes)));
     }
@@ -91,7 +96,10 @@ public final class HoldfastBuilder {
         return this;
     }
 
-    /** Turns TLS on, by default with the JVM's trust store, or off whatever the environment says. Other TLS settings turn it on. */
+    /**
+     * Turns TLS on, by default with the JVM's trust store, or off whatever the environment says. Other TLS settings turn it on. If
+     * nothing does either, a connection uses TLS if it sends an auth token, unless its address is loopback or {@code localhost}.
+     */
     public HoldfastBuilder tls(boolean enabled) {
         tls = enabled;
         return this;
@@ -167,18 +175,37 @@ public final class HoldfastBuilder {
         return this;
     }
 
+    /** For adapters: sets the names that errors advise in place of {@code HOLDFAST_ADDRS} and {@code HOLDFAST_TLS}. */
+    public HoldfastBuilder settingNames(String forAddresses, String forTls) {
+        addressesSetting = Checks.notNull("forAddresses", forAddresses);
+        tlsSetting = Checks.notNull("forTls", forTls);
+        return this;
+    }
+
     /**
      * Returns a client, which connects in the background.
      *
-     * @throws IllegalArgumentException if a variable or a file is invalid
+     * @throws IllegalArgumentException if a variable or a file is invalid, or if there are no addresses and the environment suggests
+     *     another server than this machine's: {@code HOLDFAST_ADDRS} is empty, or a name such as {@code HOLDFAST_URL} is set
      */
     public Holdfast build() {
-        Environment env = new Environment(variables == null ? Map.of() : variables);
+        Map<String, String> read = variables == null && addresses == null ? System.getenv() : variables;
+        Environment env = new Environment(read == null ? Map.of() : read);
+        List<Address> nodes = addresses != null ? addresses : env.addresses(addressesSetting);
+        Supplier<String> token = authToken != null ? authToken : env.authToken();
         String serverName = tlsServerName != null ? tlsServerName : env.get("HOLDFAST_TLS_SERVER_NAME");
+        TlsSource source = buildTls(env, serverName != null);
+        boolean tlsUnset = source == null && tls == null && env.tls() == null;
         String label = owner;
-        return new Holdfast(new Config(addresses != null ? addresses : env.addresses(), configuredOnly,
-                () -> label != null ? label : Config.defaultOwner(), authToken != null ? authToken : env.authToken(),
-                buildTls(env, serverName != null), serverName, reconnect, releaseRetry, pingInterval, pingTimeout, patient, observer));
+        return new Holdfast(new Config(nodes, configuredOnly, () -> label != null ? label : Config.defaultOwner(), token, source,
+                tlsUnset ? tlsOffSetting(read != null) : null, serverName, reconnect, releaseRetry, pingInterval, pingTimeout, patient, observer));
+    }
+
+    private String tlsOffSetting(boolean readsEnvironment) {
+        if (tlsSetting != null) {
+            return tlsSetting + "=false";
+        }
+        return readsEnvironment ? "HOLDFAST_TLS=false" : "tls(false) on the builder";
     }
 
     private @Nullable TlsSource buildTls(Environment env, boolean hasServerName) {
@@ -198,7 +225,7 @@ public final class HoldfastBuilder {
         TextFile ca = tlsCa != null ? tlsCa : env.file("HOLDFAST_TLS_CA");
         TextFile certificate = tlsCertificate != null ? tlsCertificate : env.file("HOLDFAST_TLS_CERT");
         TextFile key = tlsKey != null ? tlsKey : env.file("HOLDFAST_TLS_KEY");
-        boolean enabled = tls != null || env.tls() || ca != null || certificate != null || key != null || hasServerName;
+        boolean enabled = tls != null || Boolean.TRUE.equals(env.tls()) || ca != null || certificate != null || key != null || hasServerName;
         return enabled ? new PemFiles(ca, certificate, key) : null;
     }
 }

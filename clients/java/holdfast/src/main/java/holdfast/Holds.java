@@ -39,6 +39,16 @@ final class Holds {
     }
 
     void remove(Hold hold) {
+        retire(hold);
+        Entry entry = byKey.get(hold.ticket.key);
+        if (entry != null && entry.holds.remove(hold) && entry.holds.isEmpty()) {
+            byKey.remove(hold.ticket.key);
+            entry.deferred.forEach(Runnable::run);
+        }
+    }
+
+    /** Stops counting the hold. Its key stays {@linkplain #isHeld held} until {@link #remove}, so that no {@link Repair} frees it. */
+    void retire(Hold hold) {
         if (hold.index < 0) {
             return;
         }
@@ -51,11 +61,6 @@ final class Holds {
         if (hold.ticket.spec.delaysClose) {
             delayingClose--;
             runAwaitingClose();
-        }
-        Entry entry = byKey.get(hold.ticket.key);
-        if (entry != null && entry.holds.remove(hold) && entry.holds.isEmpty()) {
-            byKey.remove(hold.ticket.key);
-            entry.deferred.forEach(Runnable::run);
         }
     }
 

@@ -25,12 +25,15 @@ public final class LockOptions {
         this.spec = spec;
     }
 
-    /** Returns the options for an exclusive lock with the server's default lease. The wait has no limit, but a try does not wait. */
+    /** Returns the options for an exclusive lock that is extended until its release. The wait has no limit, but a try does not wait. */
     public static LockOptions defaults() {
         return DEFAULTS;
     }
 
-    /** Sets the time from the grant until the lock expires. It is rounded up to milliseconds. */
+    /**
+     * Sets the lease, which is rounded up to milliseconds; the default is the server's. For a lock that is {@linkplain
+     * #autoExtend(boolean) extended}, it only says how soon a crash frees the key. A plain acquire keeps exactly this lease.
+     */
     public LockOptions lease(Duration lease) {
         return with(s -> s.lease = Checks.lease("lease", lease));
     }
@@ -41,9 +44,20 @@ public final class LockOptions {
         return with(s -> s.maxWait = nanos);
     }
 
-    /** Extends the lease in the background after each third of it, until the release or {@link #maxHold}. */
+    /** Calls {@link #autoExtend(boolean)} with true. */
     public LockOptions autoExtend() {
-        return with(s -> s.extendWhile = Spec.ALWAYS);
+        return autoExtend(true);
+    }
+
+    /**
+     * Sets whether the lease is extended in the background after each third of it, until the release or {@link #maxHold}. By default
+     * it is, unless a call that returns a {@link Grant} names a {@link #lease}.
+     *
+     * <p>If the extensions fail, the lock counts as lost a sixth of the lease before its end, at most 5 s, so that the work can stop
+     * in time. The key stays held until you release it or the lease ends.
+     */
+    public LockOptions autoExtend(boolean enabled) {
+        return with(s -> s.autoExtend = enabled);
     }
 
     /**
@@ -115,7 +129,8 @@ public final class LockOptions {
 
     /**
      * Sets the ticket, an idempotency key of 16 random bytes. An acquire with the same ticket gets the same grant, even in another
-     * process. The client therefore never releases that grant in the background.
+     * process. The client therefore never releases that grant in the background. A call that returns the grant also needs a
+     * {@link #lease} or {@link #autoExtend(boolean)}.
      */
     public LockOptions ticket(byte[] ticket) {
         byte[] copy = Checks.notNull("ticket", ticket).clone();

@@ -2,7 +2,7 @@ package holdfast;
 
 /** Why a lock was lost. */
 public enum LossReason {
-    /** Its lease has ended, by the client's clock or the server's. */
+    /** Its lease has ended, by the client's clock or the server's, or is about to although it is {@linkplain LockOptions#autoExtend extended}. */
     EXPIRED("its lease expired", true),
     /** An operator has released it. */
     FORCED("an operator released it", false),

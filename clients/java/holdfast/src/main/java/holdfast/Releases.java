@@ -14,10 +14,12 @@ final class Releases {
     private final Connection origin;
     private boolean claimed; // guarded by the monitor: a further release does nothing
     private volatile boolean declined;
+    private volatile boolean finished; // no work relies on the grant any more
     private volatile long abandonedUntil = Spec.UNSET; // until when an abandoned grant is to stay held
     private volatile @Nullable CompletableFuture<Boolean> submitted; // the result of the latest release
     private @Nullable HoldRelease last;
     private boolean settled;
+    private Loop.@Nullable Timer lingering; // set while the release of a lost lock waits for its work
 
     /** The grant has arrived on {@code origin}. */
     Releases(Hold hold, Connection origin) {
@@ -29,7 +31,7 @@ final class Releases {
     /** For any thread. Only the first call reports a loss, and only one that has failed can be repeated. */
     CompletableFuture<Boolean> release(long delay) {
         long keepUntil = delay > 0 ? core.loop.now() + delay : 0;
-        hold.isHeld();
+        finish();
         hold.ending.release();
         if (!claim()) {
             return CompletableFuture.completedFuture(false);
@@ -42,6 +44,14 @@ final class Releases {
             abandon(keepUntil);
             allowRepeat();
             throw e;
+        }
+    }
+
+    /** For any thread. The work has ended, so the key of a lock that has been lost can be freed. */
+    void finish() {
+        finished = true;
+        if (!hold.isHeld() && hold.ending.loss() != null) {
+            hold.wake();
         }
     }
 
@@ -100,18 +110,24 @@ final class Releases {
             declined = true;
             hold.wake();
         }
+        finish();
     }
 
     /** For any thread. Leaves the release to the I/O thread, unless one has started. */
     void abandon(long keepUntil) {
         hold.ending.release();
         abandonedUntil = Math.max(abandonedUntil, keepUntil);
+        finished = true;
         hold.wake();
     }
 
     /** Cleans up after a hold that has ended, unless the program's release does that. */
     void settle() {
         LossReason loss = hold.ending.loss();
+        if (lingering != null) {
+            endLingering();
+            return;
+        }
         if (settled || last != null || (loss == null && !declined && abandonedUntil == Spec.UNSET)) {
             return;
         }
@@ -121,11 +137,34 @@ final class Releases {
             core.events.warn("lost the lock \"" + hold.ticket.key + "\": " + loss.description);
             core.events.observe(Event.Kind.LOST, hold.ticket.key, hold.age(), loss.name());
         }
+        if (loss == LossReason.EXPIRED && hold.autoExtends()) {
+            linger();
+            return;
+        }
         if (declined && !hold.ticket.generated) {
             Release.decline(core, hold.ticket, hold.token, origin);
         } else if (hold.ticket.generated && (loss == null || loss.releases)) {
             Release.whileLeased(hold, loss == null && !declined ? abandonedUntil : 0, core.config.releaseRetry());
         }
+        core.holds.remove(hold);
+    }
+
+    /** An extended lock is lost before its lease ends. A release would take that time from the work, which may still be stopping. */
+    private void linger() {
+        lingering = core.loop.at(hold.lease.latest(), () -> core.holds.remove(hold));
+        core.holds.retire(hold);
+        endLingering();
+    }
+
+    private void endLingering() {
+        if (!finished) {
+            return;
+        }
+        if (hold.ticket.generated) {
+            Release.whileLeased(hold, hold.lease.floor(), core.config.releaseRetry());
+        }
+        Loop.cancel(lingering);
+        lingering = null;
         core.holds.remove(hold);
     }
 

@@ -32,6 +32,7 @@ final class Spec {
     byte[] value = {};
     byte[] owner = {}; // empty for the client's
     byte @Nullable [] ticket;
+    @Nullable Boolean autoExtend; // as the program has chosen; null leaves it to the call, which sets extendWhile
     @Nullable BooleanSupplier extendWhile; // asked before each automatic extension; null for none
     @Nullable ObjIntConsumer<Grant> onContended;
     @Nullable Consumer<Grant> onStop;
@@ -53,6 +54,7 @@ final class Spec {
         copy.value = value;
         copy.owner = owner;
         copy.ticket = ticket;
+        copy.autoExtend = autoExtend;
         copy.extendWhile = extendWhile;
         copy.onContended = onContended;
         copy.onStop = onStop;
@@ -69,8 +71,40 @@ final class Spec {
         return slots <= 1 && other.slots <= 1 && !(shared && other.shared) && !sameGrant;
     }
 
+    /** Completes and checks it for a call that also releases the lock. Such a lock is extended by default. */
+    Spec forBlock() {
+        return resolve(true);
+    }
+
+    /** Completes and checks it for a call that returns the grant. A lease that the program names is not extended by default. */
+    Spec forAcquire() {
+        if (ticket != null && isUndecided()) {
+            throw Checks.invalid("ticket", "needs lease(...) or autoExtend(), because its grant can be handed on");
+        }
+        return resolve(lease == 0);
+    }
+
+    /** Like {@link #forAcquire}, for a call that returns a future. */
+    Spec forFuture() {
+        if (isUndecided()) {
+            throw Checks.invalid("options", "acquireAsync needs lease(...) or autoExtend(), because a future's grant can be dropped");
+        }
+        return forAcquire();
+    }
+
+    private boolean isUndecided() {
+        return lease == 0 && autoExtend == null;
+    }
+
+    private Spec resolve(boolean extendsByDefault) {
+        boolean extended = autoExtend == null ? extendsByDefault : autoExtend;
+        extendWhile = extended ? ALWAYS : null;
+        check();
+        return this;
+    }
+
     /** Checks the options that depend on each other. */
-    Spec checked() {
+    private void check() {
         if (shared && (slots > 1 || weight > 1 || resize)) {
             throw Checks.invalid("shared", "cannot be combined with slots, weight or resize: a semaphore has no shared mode");
         }
@@ -86,6 +120,5 @@ final class Spec {
         if (holdAtLeast > maxHold()) {
             throw Checks.invalid("holdAtLeast", "must be at most maxHold, which is " + Duration.ofNanos(maxHold()));
         }
-        return this;
     }
 }

@@ -13,6 +13,9 @@ import javax.net.ssl.SSLParameters;
 
 /** TLS over a non-blocking socket. It sends no application data before the server's certificate and name are verified. */
 final class TlsTransport extends Transport {
+    private static final byte ALERT_RECORD = 21;
+    private static final byte HANDSHAKE_RECORD = 22;
+
     private final SSLEngine engine;
     private final Handshake handshake;
     private final Core core;
@@ -20,6 +23,7 @@ final class TlsTransport extends Transport {
     private final ByteBuffer netInput;
     private final ByteBuffer netOutput;
     private boolean verifying; // a worker runs the engine's tasks
+    private boolean answered;
     private boolean ended;
 
     /** {@code resume} runs on the I/O thread when the transport can go on after a task. */
@@ -45,6 +49,10 @@ final class TlsTransport extends Transport {
         int received = channel.read(netInput);
         handshake.onRead(received);
         ended |= received < 0;
+        if (received > 0 && !answered) {
+            answered = true;
+            checkProtocol(netInput.get(0));
+        }
         netInput.flip();
         while (advanceHandshake() && netInput.hasRemaining()) {
             SSLEngineResult.Status status = step(false, netInput, input);
@@ -82,6 +90,12 @@ final class TlsTransport extends Transport {
     void close() throws IOException {
         handshake.onEnd();
         super.close();
+    }
+
+    private void checkProtocol(byte first) throws SSLException {
+        if (first != HANDSHAKE_RECORD && first != ALERT_RECORD) {
+            throw new SSLException(core.config.describePlainPeer());
+        }
     }
 
     /** Does what the handshake needs, other than reading. Returns false if it has to wait. */

@@ -3,6 +3,7 @@ package holdfast;
 import holdfast.Holdfast.Computation;
 import holdfast.Holdfast.Result;
 import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -90,12 +91,18 @@ final class TryScope {
         hold.releases.awaitLatest(); // the work's own release may yet find a loss
         if (hold.isHeld()) {
             release(hold, hold.lease.timeToFloor(hold.core.loop.now()));
+        } else {
+            hold.releases.finish();
         }
     }
 
     /** The release logs its own failure, and records a loss in the hold. */
     private static void release(Hold hold, long delay) {
-        Parking.uninterruptibly(hold.releases.release(delay), Time.FOREVER);
+        CompletableFuture<Boolean> released = hold.releases.release(delay);
+        Parking.uninterruptibly(released, Time.FOREVER);
+        if (released.isCompletedExceptionally() && !hold.wasLost()) { // only the log reports it, and the program may end next
+            hold.core.events.flush();
+        }
     }
 
     private static LockLostException lossOf(Hold hold) {

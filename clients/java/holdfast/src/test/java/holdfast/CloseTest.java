@@ -84,7 +84,7 @@ class CloseTest extends ServerTestBase {
     void prepareCloseEndsATryThatIsUnderWay() throws Exception {
         try (Relay relay = new Relay(server); Holdfast closed = server.builder().addresses(relay.address()).build()) {
             relay.down();
-            Future<Grant> attempt = closed.acquireAsync(key, DEFAULTS.delayClose().maxWait(ofMillis(0)));
+            Future<Grant> attempt = closed.acquireAsync(key, EXTENDED.delayClose().maxWait(ofMillis(0)));
             closed.prepareClose();
             relay.up();
             assertFails(ClosedException.class, attempt);
@@ -410,7 +410,7 @@ class CloseTest extends ServerTestBase {
     @Test
     void waitersAndQueriesAreServedAfterPrepareClose() throws Exception {
         Grant held = other.acquire(key);
-        Future<Grant> waiter = client.acquireAsync(key);
+        Future<Grant> waiter = client.acquireAsync(key, EXTENDED);
         client.prepareClose();
         assertThrows(TimeoutException.class, () -> waiter.get(500, MILLISECONDS));
         client.holders(key);
@@ -470,7 +470,7 @@ class CloseTest extends ServerTestBase {
     void prepareCloseWaitsForAWithdrawal() throws Exception {
         try (Relay relay = new Relay(server); Holdfast closed = server.builder().addresses(relay.address()).build()) {
             other.acquire(key);
-            Future<Grant> waiter = closed.acquireAsync(key);
+            Future<Grant> waiter = closed.acquireAsync(key, EXTENDED);
             awaitWaiters(1);
             relay.down();
             waiter.cancel(false);
@@ -571,7 +571,7 @@ class CloseTest extends ServerTestBase {
     }
 
     private List<Future<?>> waitInEveryWay(Holdfast waiter) {
-        return List.of(waiter.acquireAsync(key), waiter.withLockAsync(key, CompletableFuture::completedFuture),
+        return List.of(waiter.acquireAsync(key, EXTENDED), waiter.withLockAsync(key, CompletableFuture::completedFuture),
                 inThread(() -> waiter.acquire(key)), inThread(() -> waiter.callWithLock(key, grant -> true)),
                 inThread(() -> waiter.tryWithLock(key, DEFAULTS.maxWait(ofSeconds(3600)), grant -> { })),
                 inThread(() -> waiter.acquireAll(List.of(FIRST_KEY, key))),

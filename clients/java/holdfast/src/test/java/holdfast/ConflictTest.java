@@ -28,7 +28,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** A server that does not know a lock grants its key to the same client again, and a leader's work loses a second lock. */
 class ConflictTest extends ServerTestBase {
     private static final Map<String, LockOptions> OPTIONS = Map.of("exclusive", DEFAULTS, "shared", DEFAULTS.shared(),
-            "slot", DEFAULTS.slots(2), "ticket", DEFAULTS.ticket(Arrays.copyOf(new byte[] {1}, 16)));
+            "slot", DEFAULTS.slots(2), "ticket", EXTENDED.ticket(Arrays.copyOf(new byte[] {1}, 16)));
 
     private final List<Event.Kind> events = new CopyOnWriteArrayList<>();
 
@@ -80,7 +80,7 @@ class ConflictTest extends ServerTestBase {
         try (ScriptedNode node = useScriptedNode()) {
             node.withholds = true;
             node.pongs = false; // a pong would show that the slow grant is the later one
-            CompletableFuture<Grant> slow = client.acquireAsync(key);
+            CompletableFuture<Grant> slow = client.acquireAsync(key, EXTENDED);
             Callable<Void> grant = node.withheld.take();
             node.withholds = false;
             Grant fast = client.acquire(key);
@@ -139,7 +139,7 @@ class ConflictTest extends ServerTestBase {
             List<Acquire> acquires = new ArrayList<>();
             for (String name : List.of("first", "second")) {
                 LockOptions options = OPTIONS.get("ticket").onContended((grant, waiters) -> told.add(name + " " + waiters));
-                Acquire acquire = new Acquire(core, key, LockOptions.specOf(options).checked());
+                Acquire acquire = new Acquire(core, key, LockOptions.specOf(options).forAcquire());
                 acquire.submit();
                 node.withheld.take();
                 acquire.result.thenRun(() -> LockSupport.parkNanos(200_000_000)); // a running callback would hide a repeated one
@@ -167,7 +167,7 @@ class ConflictTest extends ServerTestBase {
             Core core = client.acquire(key).hold.core;
             node.withholds = true;
             List<Integer> told = new CopyOnWriteArrayList<>();
-            Acquire later = new Acquire(core, key, LockOptions.specOf(DEFAULTS.onContended((grant, n) -> told.add(n))).checked());
+            Acquire later = new Acquire(core, key, LockOptions.specOf(DEFAULTS.onContended((grant, n) -> told.add(n))).forAcquire());
             later.submit();
             node.withheld.take();
             Reply grant = reply("AA", 9, ByteBuffer.allocate(4).putInt(600_000).array());
@@ -188,8 +188,8 @@ class ConflictTest extends ServerTestBase {
         try (ScriptedNode node = useScriptedNode()) {
             Core core = client.acquire(key).hold.core;
             node.withholds = true;
-            Acquire postponed = new Acquire(core, key, LockOptions.specOf(OPTIONS.get("ticket")).checked());
-            Acquire overtaken = new Acquire(core, key, LockOptions.specOf(OPTIONS.get("ticket")).checked());
+            Acquire postponed = new Acquire(core, key, LockOptions.specOf(OPTIONS.get("ticket")).forAcquire());
+            Acquire overtaken = new Acquire(core, key, LockOptions.specOf(OPTIONS.get("ticket")).forAcquire());
             for (Acquire acquire : List.of(postponed, overtaken)) {
                 acquire.submit();
                 node.withheld.take();

@@ -15,14 +15,19 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.Executor;
+import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 
 /** Drives the client for {@code holdfast conformance}. docs/internals/writing-a-client.md has the protocol. */
 public final class Driver {
+    /** A block, whose work returns once {@code released} is complete. */
+    private record Work(CompletableFuture<Boolean> released, Future<?> outcome) {}
+
     private final Map<Long, CompletableFuture<Grant>> acquires = new ConcurrentHashMap<>();
     private final Map<String, Follower> followers = new ConcurrentHashMap<>();
-    private final Executor threads = Executors.newCachedThreadPool();
+    private final Map<Long, Work> blocks = new ConcurrentHashMap<>();
+    private final ExecutorService threads = Executors.newCachedThreadPool();
     private volatile Holdfast client;
 
     private Driver() {}
@@ -59,10 +64,10 @@ public final class Driver {
         switch ((String) command.get("op")) {
             case "new" -> {
                 client = build(command);
-                return () -> Map.of("ops", List.of("holders", "follow", "weight", "background-release"));
+                return () -> Map.of("ops", List.of("holders", "follow", "weight", "background-release", "block"));
             }
             case "acquire" -> {
-                CompletableFuture<Grant> acquire = client.acquireAsync(key, options(command));
+                CompletableFuture<Grant> acquire = acquire(command, key);
                 acquires.put((Long) command.get("id"), acquire);
                 return () -> granted(command.get("id"), acquire.get());
             }
@@ -76,9 +81,50 @@ public final class Driver {
         }
     }
 
+    private CompletableFuture<Grant> acquire(Map<String, Object> command, String key) {
+        LockOptions options = options(command);
+        CompletableFuture<Grant> granted = new CompletableFuture<>();
+        if (Boolean.TRUE.equals(command.get("block"))) {
+            CompletableFuture<Boolean> released = new CompletableFuture<>();
+            Future<?> outcome = inThread(granted, () -> client.callWithLock(key, options, grant -> granted.complete(grant) && released.join()));
+            blocks.put((Long) command.get("id"), new Work(released, outcome));
+        } else if (command.containsKey("lease_ms") || command.containsKey("auto_extend")) {
+            return client.acquireAsync(key, options);
+        } else {
+            inThread(granted, () -> granted.complete(client.acquire(key, options)));
+        }
+        return granted;
+    }
+
+    /** Runs a blocking acquire. Its error fails {@code granted}, and cancelling that interrupts it. */
+    private Future<?> inThread(CompletableFuture<Grant> granted, Callable<?> call) {
+        Future<?> outcome = threads.submit(() -> {
+            try {
+                return call.call();
+            } catch (Exception e) {
+                granted.completeExceptionally(e);
+                throw e;
+            }
+        });
+        granted.exceptionally(error -> {
+            outcome.cancel(true);
+            return null;
+        });
+        return outcome;
+    }
+
+    private void release(Work block, Grant grant) throws Exception {
+        if (block == null) {
+            grant.close();
+        } else {
+            block.released.complete(true);
+            block.outcome.get();
+        }
+    }
+
     private Map<String, Object> run(Map<String, Object> command, String key, CompletableFuture<Grant> lock) throws Exception {
         switch ((String) command.get("op")) {
-            case "release" -> lock.get().close();
+            case "release" -> release(blocks.get(command.get("lock")), lock.get());
             case "ready", "ping" -> client.awaitReady(Duration.ofMinutes(1));
             case "close" -> client.close();
             case "extend" -> {
@@ -129,7 +175,7 @@ public final class Driver {
                 case "mode" -> value.equals("shared") ? options.shared() : options;
                 case "slots" -> options.slots(((Long) value).intValue());
                 case "weight" -> options.weight(((Long) value).intValue());
-                case "auto_extend" -> value.equals(true) ? options.autoExtend() : options;
+                case "auto_extend" -> options.autoExtend((Boolean) value);
                 case "bound" -> value.equals(true) ? options.bound() : options;
                 case "ticket" -> options.ticket(HexFormat.of().parseHex((String) value));
                 default -> options;

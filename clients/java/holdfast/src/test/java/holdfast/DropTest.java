@@ -47,7 +47,7 @@ class DropTest extends ServerTestBase {
     void waiterSurvivesAnyNumberOfDropsThatAreApart() throws Exception {
         try (Relay relay = new Relay(server); Holdfast relayed = connect(relay)) {
             Grant held = other.acquire(key, DEFAULTS);
-            Future<Grant> waiter = relayed.acquireAsync(key, DEFAULTS);
+            Future<Grant> waiter = relayed.acquireAsync(key, EXTENDED);
             for (int round = 1; round <= 3; round++) {
                 int wanted = 2 * round;
                 await("both connections", () -> connects.get() >= wanted);

@@ -63,7 +63,7 @@ class HoldAtLeastTest extends TryTestBase {
     void firstExtensionKeepsTheLongerLeaseOfARepeatedTicket() throws Exception {
         byte[] ticket = new byte[16];
         ticket[0] = 1;
-        other.acquire(key, DEFAULTS.ticket(ticket)).extend(ofHours(1));
+        other.acquire(key, DEFAULTS.autoExtend(false).ticket(ticket)).extend(ofHours(1));
         client.tryWithLock(key, TEN_MINUTES.ticket(ticket), grant -> assertHeldForAbout(60)).get();
     }
 

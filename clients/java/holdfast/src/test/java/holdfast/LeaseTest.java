@@ -1,8 +1,11 @@
 package holdfast;
 
+import static holdfast.Time.FOREVER;
+import static holdfast.Time.SECOND;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import java.util.List;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -14,6 +17,43 @@ class LeaseTest {
         Lease lease = new Lease(0, 10, 100, 30, 105);
         lease.onSent(20, requested, plain);
         assertEquals(List.of(until, latest), List.of(lease.until(), lease.latest()));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"6, 6, 5", "30, 30, 25", "600, 600, 595", "30, 6, 5", "6, 600, 599"})
+    void extendedLockIsLostASixthOfItsLeaseEarly(long length, long remaining, long notice) {
+        Lease lease = new Lease(0, 0, remaining * SECOND, length * SECOND, FOREVER);
+        assertEquals(List.of(notice * SECOND, remaining * SECOND), List.of(lease.lostAt(true), lease.lostAt(false)));
+    }
+
+    @Test
+    void shorteningCountsWithItsOwnMarginOnceItIsSent() {
+        Lease lease = new Lease(0, 0, 600, 600, FOREVER);
+        lease.onSent(100, 60, true);
+        assertEquals(List.of(120L, 150L, 160L), times(lease));
+        lease.onPlainUnanswered(60);
+        lease.onExtended(120, 600);
+        assertEquals(List.of(140L, 170L, 180L), times(lease));
+    }
+
+    @Test
+    void longExtensionIsRenewedBeforeItsNotice() {
+        Lease lease = new Lease(0, 0, 60, 60, FOREVER);
+        lease.onExtended(0, 6000);
+        assertEquals(List.of(5960L, 5990L, 6000L), times(lease));
+    }
+
+    @Test
+    void maximumHoldHasNoMargin() {
+        Lease lease = new Lease(0, 0, 60, 60, 65);
+        assertEquals(LossReason.EXPIRED, lease.reasonAt(lease.lostAt(true)));
+        lease.onExtended(20, 60);
+        assertEquals(List.of(FOREVER, 65L, 65L), times(lease));
+        assertEquals(LossReason.MAX_HOLD, lease.reasonAt(lease.lostAt(true)));
+    }
+
+    private static List<Long> times(Lease lease) {
+        return List.of(lease.renewAt(), lease.lostAt(true), lease.until());
     }
 
     /** A node subtracts the time that a commit has taken from the lease in its response. */

@@ -38,7 +38,7 @@ class LocksTest extends ServerTestBase {
         assertEquals(OptionalInt.empty(), first.slot());
         assertFalse(isFree());
         assertThrows(NotAcquiredException.class, () -> other.acquire(key, DEFAULTS.maxWait(ofMillis(20))));
-        Future<Grant> second = other.acquireAsync(key);
+        Future<Grant> second = other.acquireAsync(key, EXTENDED);
         awaitWaiters(1);
         first.releaseAsync().get();
         assertTrue(second.get().token() > first.token());
@@ -77,7 +77,7 @@ class LocksTest extends ServerTestBase {
 
     @Test
     void holdersJoinsTheFramesOfALongList() throws Exception {
-        LockOptions options = DEFAULTS.shared().value("v".repeat(200));
+        LockOptions options = EXTENDED.shared().value("v".repeat(200));
         List<Grant> grants = Stream.generate(() -> client.acquireAsync(key, options)).limit(1100).toList()
                 .stream().map(CompletableFuture::join).toList();
         Holders holders = other.holders(key);
@@ -136,7 +136,7 @@ class LocksTest extends ServerTestBase {
 
     @Test
     void ownTicketFindsTheSameGrant() throws Exception {
-        LockOptions options = DEFAULTS.ticket("0123456789abcdef".getBytes(UTF_8));
+        LockOptions options = DEFAULTS.autoExtend(false).ticket("0123456789abcdef".getBytes(UTF_8));
         long token = client.acquire(key, options).token();
         client.close();
         try (Grant again = other.acquire(key, options.maxWait(Duration.ZERO))) {
@@ -179,9 +179,9 @@ class LocksTest extends ServerTestBase {
             Holdfast closing = server.builder().observer(event -> { }).build();
             Grant released = closing.acquire(key);
             Grant kept = closing.acquire(key + "-kept");
-            Future<Grant> waiter = closing.acquireAsync(key);
+            Future<Grant> waiter = closing.acquireAsync(key, EXTENDED);
             awaitWaiters(1);
-            Future<Grant> blocked = closing.acquireAsync(kept.key());
+            Future<Grant> blocked = closing.acquireAsync(kept.key(), EXTENDED);
             assertTrue(waiter.cancel(false) && group.activeCount() > 1);
             Future<Void> release = released.releaseAsync();
             closing.close();
@@ -189,7 +189,7 @@ class LocksTest extends ServerTestBase {
             assertFails(ClosedException.class, blocked);
             assertEquals(LossReason.CLOSED, assertThrows(LockLostException.class, kept::close).reason());
             assertThrows(ClosedException.class, () -> closing.acquire(key));
-            assertFails(ClosedException.class, closing.acquireAsync(key));
+            assertFails(ClosedException.class, closing.acquireAsync(key, EXTENDED));
             closing.close();
             return null;
         });

@@ -51,7 +51,7 @@ class LossTest extends ServerTestBase {
 
     @Test
     void plainGrantExpires() throws Exception {
-        Grant grant = client.acquire(key);
+        Grant grant = client.acquire(key, DEFAULTS.lease(ofSeconds(600)));
         CompletableFuture<LockLostException> loss = new CompletableFuture<>();
         grant.onLost(loss::complete);
         grant.extendAsync(ofMillis(100));
@@ -189,7 +189,7 @@ class LossTest extends ServerTestBase {
             assertTrue(result.cancel(false));
             other.acquire(key, DEFAULTS.maxWait(ofSeconds(20))).close();
             gate.release(1000);
-            client.acquireAsync(key).get().close();
+            client.acquireAsync(key, EXTENDED).get().close();
             assertFalse(ran.get());
         } finally {
             gate.release(1000);
@@ -278,7 +278,7 @@ class LossTest extends ServerTestBase {
     @ParameterizedTest
     @CsvSource({"EXPIRED, false, true", "EXPIRED, true, false", "FORCED, false, false"})
     void lossSuggestsAutoExtendOnlyIfThatWouldHaveHelped(LossReason reason, boolean extended, boolean suggests) throws Exception {
-        Grant grant = client.acquire(key, extended ? DEFAULTS.autoExtend() : DEFAULTS);
+        Grant grant = client.acquire(key, DEFAULTS.autoExtend(extended));
         grant.hold.lose(reason);
         await("the cleanup", () -> client.status().held() == 0);
         assertEquals(suggests, assertThrows(LockLostException.class, grant::close).getMessage().contains("autoExtend()"));

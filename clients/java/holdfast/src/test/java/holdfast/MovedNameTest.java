@@ -178,7 +178,7 @@ class MovedNameTest {
         n1.report("n2=" + N2 + ":" + n1.port() + "#n2");
         client.acquire("after the list");
         n1.withholds = true;
-        Future<Boolean> bothHeld = client.acquireAsync(first.key()).thenApply(second -> first.isHeld());
+        Future<Boolean> bothHeld = client.acquireAsync(first.key(), LockOptions.defaults().autoExtend()).thenApply(second -> first.isHeld());
         n1.withheld.take();
         moveToN9();
         assertFalse(bothHeld.get());

@@ -45,7 +45,7 @@ class RevocationTest {
                 .observer(event -> disconnections.release(event.kind() == Event.Kind.DISCONNECTED ? 1 : 0)).build();
         held = client.acquire("held", LONG);
         blocker = operator.acquire("busy", LONG);
-        waiter = client.acquireAsync("busy");
+        waiter = client.acquireAsync("busy", LockOptions.defaults().autoExtend());
         awaitWaiters(1);
     }
 
@@ -72,7 +72,7 @@ class RevocationTest {
 
     @Test
     void clientWithTheNextTokenKeepsItsLockAndItsQueuePosition() throws Exception {
-        Future<Grant> later = operator.acquireAsync("busy");
+        Future<Grant> later = operator.acquireAsync("busy", LockOptions.defaults().autoExtend());
         awaitWaiters(2);
         token = "holdfast_new";
         revoke();

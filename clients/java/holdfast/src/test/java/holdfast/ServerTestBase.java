@@ -24,6 +24,7 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(value = 90, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 abstract class ServerTestBase {
     static final LockOptions DEFAULTS = LockOptions.defaults();
+    static final LockOptions EXTENDED = DEFAULTS.autoExtend();
     static Cluster server;
     private static final AtomicInteger KEYS = new AtomicInteger();
 

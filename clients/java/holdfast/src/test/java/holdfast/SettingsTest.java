@@ -7,6 +7,7 @@ import static java.time.Duration.ofSeconds;
 import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -38,17 +39,17 @@ class SettingsTest {
     @Test
     void onlyIpv6AddressesHaveSeveralColons() {
         for (String entry : List.of("10.0.0.1:7620:7621", "tcp:db1:7620", "[db1]:7620")) {
-            assertThrows(IllegalArgumentException.class, () -> new Environment(Map.of("HOLDFAST_ADDRS", entry)).addresses(), entry);
+            assertThrows(IllegalArgumentException.class, () -> new Environment(Map.of("HOLDFAST_ADDRS", entry)).addresses(Environment.ADDRS), entry);
         }
         assertEquals("[[::1]:7620, [fe80::1%eth0]:7630, [1:2:3:4:5:6:7:8]:7620]",
-                new Environment(Map.of("HOLDFAST_ADDRS", "::1,[fe80::1%eth0]:7630,1:2:3:4:5:6:7:8")).addresses().toString());
+                new Environment(Map.of("HOLDFAST_ADDRS", "::1,[fe80::1%eth0]:7630,1:2:3:4:5:6:7:8")).addresses(Environment.ADDRS).toString());
     }
 
     @Test
     void badArgumentsAreNamed() throws Exception {
         try (Cluster node = Cluster.single(); Holdfast client = node.builder().build(); Grant grant = client.acquire("held")) {
             for (String key : Arrays.asList(null, "", "a\nb", "\uD83D", "é".repeat(513))) {
-                assertNames("key", () -> client.acquire(key), () -> client.acquireAsync(key), () -> client.lock(key),
+                assertNames("key", () -> client.acquire(key), () -> client.acquireAsync(key, DEFAULTS.autoExtend()), () -> client.lock(key),
                         () -> client.holders(key), () -> client.follow(key), () -> client.withLockAsync(key, held -> null),
                         () -> client.lead(key, held -> { }), () -> client.acquireAll(Arrays.asList("a", key)));
             }
@@ -59,7 +60,9 @@ class SettingsTest {
             assertNames("options", () -> client.acquire("k", null));
             assertNames("work", () -> client.withLock("k", null), () -> client.withLockAsync("k", null), () -> client.lead("k", null));
             assertNames("maxWait", () -> DEFAULTS.maxWait(ofMillis(-1)), () -> client.lock("k", DEFAULTS.maxWait(ofSeconds(1))));
-            assertNames("maxHold", () -> DEFAULTS.maxHold(Duration.ZERO), () -> client.acquire("k", DEFAULTS.maxHold(ofSeconds(1))));
+            assertNames("maxHold", () -> DEFAULTS.maxHold(Duration.ZERO),
+                    () -> client.acquire("k", DEFAULTS.lease(ofSeconds(1)).maxHold(ofSeconds(1))),
+                    () -> client.withLock("k", DEFAULTS.autoExtend(false).maxHold(ofSeconds(1)), held -> { }));
             assertNames("slots", () -> DEFAULTS.slots(0), () -> DEFAULTS.slots(65_536));
             assertNames("weight", () -> DEFAULTS.weight(257), () -> client.acquire("k", DEFAULTS.slots(2).weight(3)));
             assertNames("shared", () -> client.acquire("k", DEFAULTS.shared().slots(2)));
@@ -81,16 +84,16 @@ class SettingsTest {
         "a|[a:7620]", "' a:1, b:2 ,a:1,'|[a:1, b:2]", "a:1 tcp://b:2|[a:1, b:2]", "7000,:7001|[127.0.0.1:7000, 127.0.0.1:7001]",
         "::1|[[::1]:7620]", "[fd00::2]:1|[[fd00::2]:1]", "'\uFEFFa:1,\u00A0b:2\u200B'|[a:1, b:2]"})
     void readsAddresses(String value, String expected) {
-        assertEquals(expected, new Environment(Map.of("HOLDFAST_ADDRS", value)).addresses().toString());
+        assertEquals(expected, new Environment(Map.of("HOLDFAST_ADDRS", value)).addresses(Environment.ADDRS).toString());
     }
 
     @Test
     void badVariablesAreNamed() {
         for (String value : List.of(",", "a:65536", "a;b", "fd00::2:7620", "http://a:7621", "user:" + SECRET + ",x@a")) {
-            assertNames("HOLDFAST_ADDRS", () -> new Environment(Map.of("HOLDFAST_ADDRS", value)).addresses());
+            assertNames("HOLDFAST_ADDRS", () -> new Environment(Map.of("HOLDFAST_ADDRS", value)).addresses(Environment.ADDRS));
         }
         for (String name : List.of("HOLDFAST_HTTP_ADDRS", "HOLDFAST_ADDR")) {
-            assertNames("HOLDFAST_ADDRS", () -> new Environment(Map.of(name, "a:1")).addresses());
+            assertNames("HOLDFAST_ADDRS", () -> new Environment(Map.of(name, "a:1")).addresses(Environment.ADDRS));
         }
         try (Cluster node = Cluster.single()) {
             for (String name : List.of("HOLDFAST_AUTH_TOKEN_FILE", "HOLDFAST_TLS", "HOLDFAST_TLS_CA")) {
@@ -105,19 +108,44 @@ class SettingsTest {
     void variableNamesIgnoreCaseOnlyOnWindows() {
         Map<String, String> variables = Map.of("Holdfast_Tls", "true");
         assertEquals("true", new Environment(variables, "Windows 11").get("HOLDFAST_TLS"));
-        assertFalse(new Environment(variables, "Linux").tls());
+        assertNull(new Environment(variables, "Linux").tls());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"HOLDFAST_ADDRS, ''", "HOLDFAST_ADDRS, ' '", "HOLDFAST_HTTP_ADDRS, ''", "HOLDFAST_URL, " + SECRET, "HOLDFAST_NATIVE_ADDR, db1:7620"})
+    void refusesThisMachineIfAnotherServerSeemsToBeMeant(String name, String value) {
+        Exception error = assertThrows(IllegalArgumentException.class, () -> new Environment(Map.of(name, value)).addresses(Environment.ADDRS));
+        assertTrue(error.getMessage().contains(name) && error.getMessage().endsWith("list the nodes in HOLDFAST_ADDRS"), error.getMessage());
+        assertNoSecret(error);
+        try (Cluster node = Cluster.single()) {
+            node.builder().fromEnv(Map.of(name, value)).build().close();
+        }
     }
 
     @Test
-    void warnsIfAnotherServerSeemsToBeMeant() {
-        try (Logs logs = new Logs()) {
-            new Environment(Map.of("HOLDFAST_ADDRS", "a", "HOLDFAST_HOST", "b")).addresses();
-            new Environment(Map.of("HOLDFAST_NATIVE_ADDR", ":7620")).addresses();
-            assertFalse(logs.text().contains("HOLDFAST_"), logs.text());
-            assertEquals(List.of(Address.DEFAULT), new Environment(Map.of("HOLDFAST_ADDRS", " ", "HOLDFAST_URL", SECRET)).addresses());
-            String text = logs.text();
-            assertTrue(text.contains("HOLDFAST_ADDRS is set but empty") && text.contains("HOLDFAST_URL is ignored"), text);
-            assertFalse(text.contains(SECRET));
+    void otherVariablesDoNotHideTheAddresses() {
+        assertEquals("[a:7620]", new Environment(Map.of("HOLDFAST_ADDRS", "a", "HOLDFAST_HOST", "b")).addresses(Environment.ADDRS).toString());
+        assertEquals(List.of(Address.DEFAULT), new Environment(Map.of("HOLDFAST_NATIVE_ADDR", ":7620")).addresses(Environment.ADDRS));
+    }
+
+    /** Takes a lock through a builder that has only the addresses in its arguments, and exits without releasing it. */
+    static final class PlainBuilder {
+        public static void main(String[] args) throws InterruptedException {
+            HoldfastBuilder builder = args.length == 0 ? Holdfast.builder() : Holdfast.builder().addresses(args);
+            builder.build().acquire("plain", LockOptions.defaults().shared());
+        }
+    }
+
+    @Test
+    void onlyABuilderWithoutAddressesReadsTheEnvironment() {
+        try (Cluster node = Cluster.single("HOLDFAST_AUTH_TOKEN=" + Cluster.TOKEN); Cluster open = Cluster.single()) {
+            ProcessBuilder reading = Jvm.command(List.of(), PlainBuilder.class);
+            reading.environment().putAll(Map.of("HOLDFAST_ADDRS", node.address(0), "HOLDFAST_AUTH_TOKEN", Cluster.TOKEN));
+            Cluster.run(reading);
+            assertEquals(1, ServerTestBase.count(node, "plain", "holders_total"));
+            ProcessBuilder ignoring = Jvm.command(List.of(), PlainBuilder.class, open.address(0));
+            ignoring.environment().putAll(Map.of("HOLDFAST_ADDRS", "", "HOLDFAST_TLS", "true"));
+            Cluster.run(ignoring);
         }
     }
 

@@ -42,7 +42,7 @@ class ShortageTest extends ServerTestBase {
     @Test
     void grantsAndWaitersOutlastAShortageOnTheIoThread() throws Exception {
         Grant grant = client.acquire(key, DEFAULTS.bound().autoExtend());
-        Future<Grant> waiter = client.acquireAsync(key);
+        Future<Grant> waiter = client.acquireAsync(key, EXTENDED);
         awaitWaiters(1);
         AtomicBoolean thrown = new AtomicBoolean();
         grant.hold.core.loop.execute(() -> {

@@ -115,7 +115,7 @@ class StatusTest extends ServerTestBase {
             int standby = (active + 1) % 3;
             try (Holdfast redirected = cluster.builder().addresses(cluster.address(standby)).build()) {
                 redirected.acquire(key);
-                redirected.acquireAsync(key);
+                redirected.acquireAsync(key, EXTENDED);
                 ConnectionStatus configured = new ConnectionStatus(cluster.address(standby), "n" + standby, State.STANDBY, 0, "");
                 ConnectionStatus extra = new ConnectionStatus(cluster.address(active), "n" + active, State.CONNECTED, 1, "");
                 await("the list", () -> redirected.status().connections().stream().limit(2).allMatch(configured::equals)

@@ -264,7 +264,7 @@ class TlsTest {
     @Test
     void carriesMoreThanItsBuffersHold() throws Exception {
         try (Holdfast client = withCertificate(mutual.builder()).build()) {
-            LockOptions options = LockOptions.defaults().shared().value("v".repeat(256));
+            LockOptions options = LockOptions.defaults().autoExtend().shared().value("v".repeat(256));
             String key = "k".repeat(1000);
             List<Grant> grants = Stream.generate(() -> client.acquireAsync(key, options)).limit(1000).toList()
                     .stream().map(CompletableFuture::join).toList();

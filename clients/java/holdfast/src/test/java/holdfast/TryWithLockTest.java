@@ -21,6 +21,7 @@ import java.util.List;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -141,8 +142,11 @@ class TryWithLockTest extends TryTestBase {
 
     @Test
     void failedReleaseIsDoneAndLogged() throws Exception {
-        assertOutcome("done", relayed.tryWithLock(key, grant -> relay.down()));
-        awaitWarning("release \"" + key + "\": no active node");
+        assertOutcome("done", relayed.tryWithLock(key, grant -> {
+            relay.down();
+            grant.hold.core.workers.log.execute(() -> LockSupport.parkNanos(300 * Time.MILLI)); // a slow log
+        }));
+        assertTrue(logs.text().contains("release \"" + key + "\": no active node"), logs.text()); // already, as the program may end now
     }
 
     @Test
@@ -178,7 +182,7 @@ class TryWithLockTest extends TryTestBase {
     @Test
     void optionsReachTheServer() throws Exception {
         CountDownLatch contended = new CountDownLatch(1);
-        LockOptions semaphore = DEFAULTS.slots(3).weight(2);
+        LockOptions semaphore = EXTENDED.slots(3).weight(2);
         LockOptions options = semaphore.lease(ofHours(1)).value("v").ticket("0123456789abcdef".getBytes());
         client.tryWithLock(key, options.onContended((grant, waiters) -> contended.countDown()), grant -> {
             assertEquals("v", holder().value());

@@ -60,7 +60,7 @@ class WaitingTest extends ServerTestBase {
             lost.onLost(loss -> told.countDown());
             revoke(lost);
             client.withLockAsync(key, CompletableFuture::completedFuture).get(20, SECONDS);
-            client.acquireAsync(key).get().releaseAsync().get();
+            client.acquireAsync(key, EXTENDED).get().releaseAsync().get();
             told.await();
         } finally {
             gate.release(600);
@@ -119,9 +119,22 @@ class WaitingTest extends ServerTestBase {
         });
     }
 
-    /** Another thread can release the grant, and another client may use another cluster. */
+    @Test
+    void anotherClientIsRefusedOnlyOnTheSameCluster() throws Exception {
+        try (Cluster elsewhere = Cluster.single(); Holdfast unrelated = elsewhere.builder().build()) {
+            client.withLock(key, outer -> {
+                assertThrows(IllegalStateException.class, () -> other.withLock(key, inner -> { }));
+                assertThrows(IllegalStateException.class, () -> other.acquire(key));
+                assertTrue(other.tryWithLock(key, inner -> { }).isBusy());
+                unrelated.withLock(key, inner -> { });
+            });
+        }
+        client.withLock(key, DEFAULTS.shared(), outer -> other.withLock(key, DEFAULTS.shared(), inner -> { }));
+    }
+
+    /** Another thread can release the grant. */
     @ParameterizedTest
-    @ValueSource(strings = {"limit", "future", "other client"})
+    @ValueSource(strings = {"limit", "future", "other thread"})
     void otherWaitsForAnOwnKeyJoinTheQueue(String kind) throws Exception {
         client.withLock(key, outer -> {
             start(() -> {
@@ -130,8 +143,8 @@ class WaitingTest extends ServerTestBase {
             });
             Grant next = switch (kind) {
                 case "limit" -> client.acquire(key, DEFAULTS.maxWait(ofSeconds(600)));
-                case "future" -> client.acquireAsync(key).get();
-                default -> other.acquire(key);
+                case "future" -> client.acquireAsync(key, EXTENDED).get();
+                default -> inThread(() -> other.acquire(key)).get();
             };
             assertTrue(next.token() > outer.token());
         });
@@ -161,7 +174,7 @@ class WaitingTest extends ServerTestBase {
     @Test
     void everyFutureWaitsWithoutRunningOtherTasks() throws Exception {
         Grant grant = client.acquire(key);
-        for (CompletableFuture<?> future : List.of(grant.extendAsync(ofSeconds(60)), grant.releaseAsync(), client.acquireAsync(key),
+        for (CompletableFuture<?> future : List.of(grant.extendAsync(ofSeconds(60)), grant.releaseAsync(), client.acquireAsync(key, EXTENDED),
                 client.withLockAsync(key, CompletableFuture::completedFuture))) {
             assertInstanceOf(ExposedFuture.class, future.thenRun(() -> { }));
         }
@@ -171,7 +184,7 @@ class WaitingTest extends ServerTestBase {
     void acquireInAPoolOutlastsATimeoutAndAnInterruptOfItsFuture() throws Exception {
         ForkJoinPool pool = new ForkJoinPool(1);
         Grant first = other.acquire(key, DEFAULTS.autoExtend());
-        CompletableFuture<Grant> future = client.acquireAsync(key);
+        CompletableFuture<Grant> future = client.acquireAsync(key, EXTENDED);
         CompletableFuture.runAsync(() -> {
             int dependents = future.getNumberOfDependents();
             assertThrows(TimeoutException.class, () -> future.get(1, MILLISECONDS));
@@ -190,7 +203,7 @@ class WaitingTest extends ServerTestBase {
     }
 
     private static LockOptions withTicket(String name) {
-        return DEFAULTS.ticket("%16s".formatted(name).getBytes(UTF_8));
+        return EXTENDED.ticket("%16s".formatted(name).getBytes(UTF_8));
     }
 
     /** Makes each kind of wait on a thread of the common pool that has a task in its queue. */
@@ -207,9 +220,9 @@ class WaitingTest extends ServerTestBase {
             }
             Grant grant = client.acquire("pool/held");
             List<Executable> waits = List.of(() -> client.acquire("pool/a"), client.lock("pool/b")::lock, () -> client.holders("pool/a"),
-                    () -> client.acquireAsync("pool/c").thenApply(Grant::key).join(), () -> client.acquireAsync("pool/d").get(),
-                    () -> client.acquireAsync("pool/e").get(30, SECONDS),
-                    () -> assertThrows(TimeoutException.class, () -> client.acquireAsync("pool/held").get(10, MILLISECONDS)),
+                    () -> client.acquireAsync("pool/c", EXTENDED).thenApply(Grant::key).join(), () -> client.acquireAsync("pool/d", EXTENDED).get(),
+                    () -> client.acquireAsync("pool/e", EXTENDED).get(30, SECONDS),
+                    () -> assertThrows(TimeoutException.class, () -> client.acquireAsync("pool/held", EXTENDED).get(10, MILLISECONDS)),
                     () -> grant.extend(ofSeconds(60)), grant::close, client::close);
             // Each submission starts a new thread. While others are busy, a thread of Java 17 that is becoming idle can miss one.
             CompletableFuture.runAsync(() -> assertNoOtherTaskRuns(waits)).get(30, SECONDS);

@@ -25,7 +25,7 @@ public final class Main {
     private Main() {}
 
     public static void main(String[] args) throws IOException {
-        Holdfast locks = Holdfast.builder().fromEnv().build();
+        Holdfast locks = Holdfast.builder().build();
         Billing billing = new Billing(locks, Main::writeInvoice, Duration.ofSeconds(10));
         int port = Integer.parseInt(System.getenv().getOrDefault("PORT", "8080"));
         ExecutorService requests = Executors.newCachedThreadPool();

@@ -62,7 +62,7 @@ class ExtensionTest {
     void expirePassesTheKeyToTheWaiter(TestServer server) throws Exception {
         Grant first = client.tryAcquire(KEY, LockOptions.defaults().lease(Duration.ofMinutes(1)).autoExtend()).orElseThrow();
         assertEquals(List.of(new TestServer.Holder("a &é", first.token())), server.holders(KEY));
-        CompletableFuture<Grant> second = server.client(builder -> builder.owner("b")).acquireAsync(KEY);
+        CompletableFuture<Grant> second = server.client(builder -> builder.owner("b")).acquireAsync(KEY, LockOptions.defaults().autoExtend());
         server.awaitQueued(KEY, 1);
         server.expire(KEY);
         assertThrows(LockLostException.class, first::close);
@@ -96,8 +96,8 @@ class ExtensionTest {
         List<TestServer.Holder> readers = List.of(new TestServer.Holder("a &é", client.acquire(KEY, shared).token()),
                 new TestServer.Holder("token=1", client.acquire(KEY, shared.owner("token=1")).token()));
         assertEquals(readers, server.holders(KEY));
-        client.acquireAsync(KEY);
-        CompletableFuture.delayedExecutor(50, MILLISECONDS).execute(() -> client.acquireAsync(KEY));
+        client.acquireAsync(KEY, LockOptions.defaults().autoExtend());
+        CompletableFuture.delayedExecutor(50, MILLISECONDS).execute(() -> client.acquireAsync(KEY, LockOptions.defaults().autoExtend()));
         server.awaitQueued(KEY, 2);
         server.awaitQueued(KEY, 2, Duration.ZERO);
         server.awaitQueued(KEY, 1, Duration.ZERO);
@@ -129,7 +129,7 @@ class ExtensionTest {
     @ValueSource(booleans = {false, true})
     void closeDoesNotWaitForALockThatIsLeft(boolean outage, TestServer server) throws Exception {
         Grant left = client.acquire(KEY, LockOptions.defaults().lease(Duration.ofMinutes(5)).delayClose());
-        server.client().acquireAsync(KEY, LockOptions.defaults().delayClose());
+        server.client().acquireAsync(KEY, LockOptions.defaults().autoExtend().delayClose());
         server.awaitQueued(KEY, 1);
         if (outage) {
             server.startOutage();

@@ -4,7 +4,6 @@ import static holdfast.testing.Cluster.await;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import holdfast.Holdfast;
-import holdfast.LockOptions;
 import holdfast.testing.Cluster;
 import java.io.File;
 import java.io.IOException;
@@ -46,7 +45,7 @@ class ReadmeTest {
 
         class %s extends holdfast.junit.ReadmeProgram {
             public static void main(String[] args) throws Exception {
-                Holdfast holdfast = Holdfast.builder().fromEnv().build();
+                Holdfast holdfast = Holdfast.builder().build();
                 %s
             }
         }
@@ -85,7 +84,7 @@ class ReadmeTest {
 
     @Test
     void busyKey() throws Exception {
-        var held = other.acquireAll(KEYS.values(), LockOptions.defaults().autoExtend());
+        var held = other.acquireAll(KEYS.values());
         start();
         endWork();
         expect("409 returned", "Request");

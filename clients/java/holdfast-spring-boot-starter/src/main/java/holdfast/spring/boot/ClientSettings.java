@@ -28,6 +28,7 @@ final class ClientSettings {
             throw new IllegalArgumentException("holdfast.auth-token and holdfast.auth-token-file: both are set; unset one");
         }
         HoldfastBuilder builder = Holdfast.builder().fromEnv(variables(environment));
+        builder.settingNames("holdfast.addresses", "holdfast.ssl.enabled");
         apply("addresses", properties.addresses(), builder::addresses);
         apply("auth-token", properties.authToken(), token -> builder.authToken(token.strip()));
         apply("auth-token-file", properties.authTokenFile(), file -> builder.authTokenFile(Path.of(file)));

@@ -41,7 +41,8 @@ record HoldfastProperties(
     /**
      * TLS settings.
      *
-     * @param enabled Whether to use TLS. By default it is on if another TLS property or a HOLDFAST_TLS variable is set.
+     * @param enabled Whether to use TLS. By default another TLS property or a HOLDFAST_TLS variable decides. Without those,
+     *     TLS is used to send an auth token to any address but loopback.
      * @param bundle Name of the SSL bundle with the CA and any client certificate.
      * @param serverName Name that the nodes' certificates must have. Defaults to HOLDFAST_TLS_SERVER_NAME, or else each address's host.
      */

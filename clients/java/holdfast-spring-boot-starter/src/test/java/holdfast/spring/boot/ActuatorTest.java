@@ -11,6 +11,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import holdfast.Event;
 import holdfast.Grant;
 import holdfast.Holdfast;
+import holdfast.LockOptions;
 import holdfast.NoActiveException;
 import holdfast.testing.Cluster;
 import holdfast.testing.Relay;
@@ -99,7 +100,7 @@ class ActuatorTest extends ApplicationTestBase {
                 client.acquire("health");
                 assertEquals(List.of("UP", "n0", 1), check.run((status, details) -> List.of(status, details.get("active"), details.get("held"))));
                 relay.refuse("health", 6, Integer.MAX_VALUE); // unavailable
-                client.acquireAsync("health");
+                client.acquireAsync("health", LockOptions.defaults().autoExtend());
                 await("DOWN", () -> check.run((status, details) -> status.equals("DOWN")));
             }
         }

@@ -5,10 +5,12 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertNotSame;
 import static org.junit.jupiter.api.Assertions.assertSame;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.Holdfast;
 import holdfast.HoldfastBuilder;
+import holdfast.NoActiveException;
 import holdfast.testing.Cluster;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -54,6 +56,26 @@ class ClientSettingsTest {
         "ssl.enabled=false ssl.bundle=locks ssl.server-name=locks.test, false", "ssl.enabled=false HOLDFAST_TLS=true, false"})
     void turnsTlsOnOrOff(String settings, boolean tls) throws IOException {
         assertEquals(tls, firstBytes(settings).charAt(0) == TLS_HANDSHAKE);
+    }
+
+    /** The host 127.1 leads to this machine, but is no loopback literal. */
+    @Test
+    void authTokenNeedsTlsUnlessThePropertyTurnsItOff() throws Exception {
+        try (Cluster node = Cluster.single()) {
+            String settings = "auth-token=secret addresses=" + node.address(0).replace("127.0.0.1", "127.1");
+            try (Holdfast secure = builder(settings).build(); Holdfast plain = builder(settings + " ssl.enabled=false").build()) {
+                String message = assertThrows(NoActiveException.class, () -> secure.acquire("key")).getMessage();
+                assertTrue(message.contains("set holdfast.ssl.enabled=false"), message);
+                plain.acquire("key").close();
+            }
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"HOLDFAST_ADDRS=", "HOLDFAST_URL=locks.test"})
+    void refusesThisMachineIfAnotherServerSeemsToBeMeant(String variable) {
+        String message = assertThrows(IllegalArgumentException.class, builder(variable)::build).getMessage();
+        assertTrue(message.endsWith("list the nodes in holdfast.addresses"), message);
     }
 
     @Test

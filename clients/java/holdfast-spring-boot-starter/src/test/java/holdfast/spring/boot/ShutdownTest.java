@@ -579,7 +579,7 @@ class ShutdownTest extends ApplicationTestBase {
     /** Holds a lock on the executor until that begins to wait for its tasks. The result is whether the lock has lasted. */
     private static CompletableFuture<Boolean> workUntilShutdown(ApplicationContext application, String name) {
         ExecutorService threads = threadsOf(application.getBean(name));
-        Grant grant = application.getBean(Holdfast.class).acquireAsync("work-" + System.nanoTime()).join();
+        Grant grant = application.getBean(Holdfast.class).acquireAsync("work-" + System.nanoTime(), LockOptions.defaults().autoExtend()).join();
         CompletableFuture<Boolean> begun = new CompletableFuture<>();
         CompletableFuture<Boolean> lasted = CompletableFuture.supplyAsync(() -> {
             begun.complete(true);

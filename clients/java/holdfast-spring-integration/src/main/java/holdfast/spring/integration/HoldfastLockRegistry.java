@@ -43,7 +43,8 @@ public final class HoldfastLockRegistry implements ExpirableLockRegistry {
     /**
      * Creates a registry with a key prefix and options, such as the lease. Their {@code maxHold} is ignored.
      *
-     * @throws IllegalArgumentException if the prefix is not valid in a key, or the options have a wait, a ticket or {@code holdAtLeast}
+     * @throws IllegalArgumentException if the prefix is not valid in a key, or the options have a wait, a ticket,
+     *     {@code holdAtLeast} or {@code autoExtend(false)}
      */
     public HoldfastLockRegistry(Holdfast holdfast, String keyPrefix, LockOptions options) {
         this.holdfast = Objects.requireNonNull(holdfast, "holdfast: must not be null");
