@@ -198,7 +198,7 @@ func TestConflictingGrantWaitsForTheNoticeOfTheLoss(t *testing.T) {
 				ctx, cancel := context.WithCancel(h.Context())
 				defer cancel()
 				began := time.Now()
-				waiting := h.startAcquire(ctx, "jobs", WithWait(time.Millisecond))
+				waiting := h.startAcquire(ctx, "jobs", WithWait(time.Millisecond), WithoutAutoExtend())
 				conn := <-conns
 				time.Sleep(20 * time.Millisecond)
 				for _, token := range c.pushed {

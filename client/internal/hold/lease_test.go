@@ -74,3 +74,16 @@ func TestUntilNeverExceedsTheServersLease(t *testing.T) {
 		t.Errorf("%d histories", histories)
 	}
 }
+
+// A longer lease has a longer margin, of which a late response may leave nothing.
+func TestLateResponseNeverBringsTheLossForward(t *testing.T) {
+	l := Lease[instant, int]{AutoExtend: true}
+	late := &Extension{Length: time.Minute}
+	l.Sent(late, 0)
+	l.Granted(55*time.Second, 3*time.Second) // as the renewals have left it
+	before := l.LostAt()
+	l.Extended(late, 0, time.Minute, false)
+	if l.LostAt() < before {
+		t.Errorf("lost at %v instead of %v", l.LostAt(), before)
+	}
+}

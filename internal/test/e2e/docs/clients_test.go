@@ -111,11 +111,10 @@ func TestGoSamples(t *testing.T) {
 		{kind: jobSample, command: program("Job", r.block("WithHoldAtLeast")), handlesSIGTERM: true},
 		{kind: leadSample, command: program("Lead", r.block("c.Lead(")), handlesSIGTERM: true},
 	}
-	shortLease := program("ShortLease", newReader(t, readme).block("c.Do(", "30*time", "3*time"))
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	checkOutlastsLease(r, shortLease)
+	checkOutlastsLease(r, samples[1].command)
 	r.block("holdfasttest.New") // that package's tests run it
 	runUnderFaults(r, samples)
 	r.checkSamplesUsed()
@@ -143,7 +142,7 @@ func TestPythonSamples(t *testing.T) {
 	r.writeFile("test_sample.py", r.block("pytest"))
 	r.start(cd + "PYTHONPYCACHEPREFIX= " + python + " -Bm pytest -p pytest_holdfast -p no:cacheprovider " + shellQuote(r.dir)).expect("1 passed").expectExit(0)
 
-	checkOutlastsLease(r, program(newReader(t, readme).block("holdfast.Client.from_env", "lease=30", "lease=3")))
+	checkOutlastsLease(r, program(newReader(t, readme).block("holdfast.Client.from_env")))
 	indented := strings.ReplaceAll("\n"+r.block("AsyncClient"), "\n", "\n    ")
 	runUnderFaults(r, []sample{
 		{kind: blockSample, command: program(r.block("holdfast.Client.from_env", "def write_report", "def unused")), reportsRelease: true},

@@ -64,10 +64,10 @@ func runUnderFaults(r *reader, samples []sample) {
 	}
 }
 
-// checkOutlastsLease checks that a block sample with a lease of 3 s keeps its lock for longer.
+// checkOutlastsLease checks that a block sample keeps its lock for longer than the default lease, here 3 s.
 func checkOutlastsLease(r *reader, command string) {
 	r.t.Run("work that outlasts the lease", func(t *testing.T) {
-		node := harness.StartServer(t, harness.Holdfastd)
+		node := harness.StartServer(t, harness.Holdfastd, "HOLDFAST_DEFAULT_LEASE=3s")
 		x := &reader{t: t, dir: r.dir, env: append(slices.Clone(r.env), "HOLDFAST_ADDRS="+node.NativeAddr, "HOLDFAST_HTTP_ADDRS="+node.HTTPAddr)}
 		p := x.start(command).expect("^working")
 		x.start("holdfast run --wait 4s " + blockSample + " -- true").expectExit(75)

@@ -1,5 +1,4 @@
-// Leaves a key held under a request's label, and prints the errors of a second acquire and of an expiry.
-import { once } from "node:events";
+// Leaves a key held under a request's label, and prints the error of a second acquire.
 import process from "node:process";
 
 const [library, addresses] = process.argv.slice(2);
@@ -9,8 +8,7 @@ import(library).then(async ({ Client }) => {
   const client = Client.fromEnv({ addresses, owner: "service" });
   try {
     await client.withLock("js", { waitMs: 1000, owner: "request-7" }, (lock) => lock.release({ afterMs: 600000 }));
-    await client.acquire("js", { waitMs: 50 }).catch(print);
-    await client.withLock("js/short", { leaseMs: 2000 }, (lock) => once(lock.signal, "abort"));
+    await client.acquire("js", { waitMs: 50 });
   } catch (error) {
     print(error);
   }
