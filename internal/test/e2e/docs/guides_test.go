@@ -226,7 +226,7 @@ func followSharedDevices(_ *testing.T, r *reader) {
 	third.expect("^working DEVICE=devices/2$").finish()
 	first.finish()
 	second.finish()
-	r.start("for n in 1 2 3; do holdfast acquire devices/$n --try; done").expectExit(0)
+	r.start("for n in 1 2 3; do holdfast acquire devices/$n --lease=30s --try; done").expectExit(0)
 }
 
 func followReadersAndWriter(_ *testing.T, r *reader) {

@@ -54,7 +54,7 @@ public final class Main {
         Holder holder = follower.next().list().get(0);
         check(holder.owner().equals("ann") && holder.value().equals("first"), "the holder has its owner and value");
 
-        CompletableFuture<Grant> waiter = client.acquireAsync("java");
+        CompletableFuture<Grant> waiter = client.acquireAsync("java", LockOptions.defaults().lease(Duration.ofSeconds(30)));
         check(contended.get() == 1, "the holder is notified of the waiter");
         expect(NotAcquiredException.class, () -> client.acquire("java", OPTIONS.maxWait(Duration.ofMillis(50))));
         first.releaseAsync().get();

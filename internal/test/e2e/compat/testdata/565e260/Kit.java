@@ -3,6 +3,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.Grant;
 import holdfast.Holdfast;
+import holdfast.LockOptions;
 import holdfast.junit.HoldfastExtension;
 import holdfast.junit.TestServer;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -50,7 +51,7 @@ public final class Kit {
         assertEquals(List.of(new TestServer.Holder("ann", grant.token())), server.holders("job"));
         server.endOutage();
 
-        CompletableFuture<Grant> waiter = server.client().acquireAsync("job");
+        CompletableFuture<Grant> waiter = server.client().acquireAsync("job", LockOptions.defaults().lease(Duration.ofSeconds(30)));
         server.awaitQueued("job", 1, MINUTE);
         server.expire("job");
         assertTrue(waiter.get().token() > grant.token());

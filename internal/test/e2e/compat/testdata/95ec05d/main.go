@@ -51,7 +51,7 @@ func main() {
 	}
 
 	for _, option := range []client.AcquireOption{client.BoundToConnection(), client.WithAutoExtend(), client.WithTicket([16]byte{1})} {
-		l, err := c.TryAcquire(ctx, "go", option)
+		l, err := c.TryAcquire(ctx, "go", option, client.WithLease(30*time.Second))
 		expect(err, nil)
 		expect(l.Extend(ctx, time.Minute), nil)
 		expect(l.Err(), nil)

@@ -33,7 +33,7 @@ import(library).then(async ({ Client, HoldfastError, Lock }) => {
     await Promise.all(locks.map((lock) => lock.release()));
   }
 
-  for (const option of [{ bound: true }, { autoExtend: true }, { ticket: new Uint8Array(16).fill(1) }]) {
+  for (const option of [{ bound: true }, { autoExtend: true }, { ticket: new Uint8Array(16).fill(1), leaseMs: 30000 }]) {
     const lock = await client.tryAcquire("js", option);
     await lock.extend(60000);
     assert.ok(lock.held);

@@ -27,7 +27,7 @@ with holdfast.Client(addresses, owner="compat") as client:
         with client.lock("python", wait=0, **mode), client.lock("python", wait=0, **mode), raises(holdfast.MismatchError):
             client.lock("python", slots=3).acquire(wait=0)
 
-    for option in ({"bound": True}, {"auto_extend": True}, {"ticket": b"0123456789abcdef"}):
+    for option in ({"bound": True}, {"auto_extend": True}, {"ticket": b"0123456789abcdef", "lease": 30}):
         lock = client.lock("python", **option)
         assert lock.acquire(wait=0) is True
         lock.extend(60)
