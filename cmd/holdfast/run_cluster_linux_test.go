@@ -37,7 +37,7 @@ func TestJobsThroughAForwardingStandbyNeverOverlap(t *testing.T) {
 			log, exitCodes := filepath.Join(t.TempDir(), "log"), map[*cliProcess]int{}
 			for range 2 {
 				for end, code := range map[string]int{"wait": 0, "kill -KILL $$": exitSignalBase + int(unix.SIGKILL)} {
-					cmd := exec.Command(holdfast.Path(), "run", "job", "--lease", "10m", "--kill-after", "5m", "--",
+					cmd := exec.Command(holdfast.Path(), "run", "job", "--lease", "10m", "--kill-after", "3m", "--",
 						"/bin/sh", "-c", worker+end, log, strconv.Itoa(rounds))
 					cmd.Env = env
 					exitCodes[startProcess(t, cmd)] = code

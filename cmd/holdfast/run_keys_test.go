@@ -56,8 +56,8 @@ func TestSeveralKeysPassEveryToken(t *testing.T) {
 func TestSeveralKeysAroundANestedRun(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
-	o := s.startScript("a b", holdfast.Path()+" run c -- env; "+holdfast.Path()+" run b --try -- true").wantExit(exitNotAcquired)
-	if strings.Contains(o.stdout, "HOLDFAST_RUN_FENCES") || !strings.Contains(o.stderr, `a parent process already holds "b"`) {
+	o := s.startScript("a b", holdfast.Path()+" run c -- env").wantExit(0)
+	if strings.Contains(o.stdout, "HOLDFAST_RUN_FENCES") {
 		t.Errorf("%+v", o)
 	}
 }

@@ -113,13 +113,34 @@ func TestSecondSignalReachesACleanupProcess(t *testing.T) {
 	p.wantExit(143)
 }
 
+func TestReleaseOnExitEndsTheWorkersOfAKilledCommand(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	const worker = `trap 'echo term' TERM; echo $PPID; while :; do sleep 0.05; done`
+	p := s.startRun("job", "--release-on-exit", "-q", "--kill-after", "3s", "--", "/bin/sh", "-c", `trap 'echo listed' USR1; /bin/sh -c "$0" & while :; do wait; done`, worker)
+	script, err := strconv.Atoi(p.nextLine())
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.signal(unix.SIGUSR1) // where run polls, it lists the job before it forwards a signal
+	p.wantLine("listed")
+	unix.Kill(script, unix.SIGKILL)
+	p.wantLine("term")
+	s.wantHeld("job")
+	if o := p.wantExit(exitSignalBase + int(unix.SIGKILL)); !strings.Contains(o.stderr, "because a signal has killed the command") {
+		t.Errorf("%+v", o)
+	}
+	wantEOF(t, p.stdout)
+	s.wantFree("job")
+}
+
 func TestMaxHold(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ flags, script, stdout string }{
 		"SIGTERM":            {"", `trap 'echo term; exit' TERM; sleep 100 & wait`, "term\n"},
 		"--on-lost kill":     {"--on-lost kill", `trap 'echo term; exit' TERM; sleep 100 & wait`, "term\n"},
 		"SIGKILL":            {"--on-lost ignore --kill-after 50ms", `trap '' TERM; sleep 100`, ""},
-		"a slow shutdown":    {"--lease 3s --kill-after 1h", `trap 'sleep 3; echo done' TERM; sleep 100 & wait`, "done\n"},
+		"a slow shutdown":    {"--lease 3s --on-lost kill --kill-after 1h", `trap 'sleep 3; echo done' TERM; sleep 100 & wait`, "done\n"},
 		"the flags for cron": {"--hold-at-least 1s --release-on-exit", "sleep 100", ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -170,8 +170,4 @@ func TestRunExplainsItsWait(t *testing.T) {
 	if o := quiet.wantExit(0); o.stderr != "" {
 		t.Errorf("-q: %+v", o)
 	}
-	o := s.startRun("job", "--", holdfast.Path(), "run", "job", "--wait", "10ms", "--", "true").wantExit(exitNotAcquired)
-	if !strings.Contains(o.stderr, "nested run") {
-		t.Errorf("%+v", o)
-	}
 }

@@ -114,16 +114,16 @@ func TestOrKeyWithFlags(t *testing.T) {
 	s.startPoolJob("--slots 3 --weight 2 --try", "echo $HOLDFAST_KEY $HOLDFAST_SLOT").wantLine("c 1,2")
 }
 
-func TestOrKeyWarnsOnlyIfAnEnclosingRunHoldsEveryKey(t *testing.T) {
+func TestOrKeyIsRefusedOnlyIfAnEnclosingRunHoldsEveryKey(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
-	inner := []string{"--", holdfast.Path(), "run", "a", "--or-key", "b", "--try", "--", "printenv", "HOLDFAST_KEY"}
+	inner := []string{"--", holdfast.Path(), "run", "a", "--or-key", "b", "--", "printenv", "HOLDFAST_KEY"}
 	for outer, other := range map[string]string{"a": "b\n", "b": "a\n"} {
 		if o := s.startRun(outer, inner...).wantExit(0); o.stderr != "" || o.stdout != other {
 			t.Errorf("within %s: %+v", outer, o)
 		}
 	}
-	if o := s.startRun("a", append([]string{"--also-key", "b"}, inner...)...).wantExit(75); !strings.Contains(o.stderr, "a parent process already holds") {
+	if o := s.startRun("a", append([]string{"--also-key", "b"}, inner...)...).wantExit(exitFailure); !strings.Contains(o.stderr, `an enclosing run holds "a", "b"`) {
 		t.Errorf("within both: %+v", o)
 	}
 }

@@ -58,6 +58,15 @@ func TestRunExitCodes(t *testing.T) {
 		"bad hint":       {[]string{"--on-contended", "kill", "--", "true"}, 125, "one of term, usr1, usr2"},
 		"bad lease":      {[]string{"--lease", "25h", "--", "true"}, 125, "lease"},
 		"bad kill-after": {[]string{"--kill-after", "-1s", "--", "true"}, 125, "--kill-after: -1s; must be at least 0s"},
+
+		"kill-after beyond the lease":         {[]string{"-q", "--lease", "47s", "--kill-after", "15s", "--", "true"}, 125, "give a lease of at least 48s, or none"},
+		"kill-after within the lease":         {[]string{"--lease", "48s", "--kill-after", "15s", "--", "true"}, 0, ""},
+		"kill-after beyond the longest lease": {[]string{"--kill-after", "9h", "--", "true"}, 125, "HOLDFAST_MAX_LEASE"},
+		"kill-after beyond any lease":         {[]string{"--kill-after", "2000000h", "--", "true"}, 125, "a third of the lease"},
+		"kill-after only for --max-hold":      {[]string{"--on-lost", "kill", "--lease", "47s", "--kill-after", "9h", "--", "true"}, 0, ""},
+		"list of keys":                        {[]string{"--also-key", "a,b", "--", "true"}, 125, `--also-key: "a,b" looks like a list`},
+		"flag as a key":                       {[]string{"--or-key", "--try", "--", "true"}, 125, `--or-key: "--try" looks like a flag`},
+		"escaped key":                         {append([]string{"--also-key", `\-a\,b`}, shellArgs(`echo "$HOLDFAST_RUN_KEYS" >&2`)...), 0, "job\n-a,b\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := s.startRun("job", c.args...).wantExit(c.code)
@@ -239,7 +248,7 @@ func TestRunLostLock(t *testing.T) {
 		code   int
 		stderr string
 	}{
-		"term":            {[]string{"--kill-after", "5s"}, onTerm + waitForever, []string{"term"}, exitLost, "ending the command (SIGTERM, SIGKILL after 5s)"},
+		"term":            {nil, onTerm + waitForever, []string{"term"}, exitLost, "ending the command (SIGTERM, SIGKILL after 850ms)"},
 		"term is ignored": {[]string{"--kill-after", "10ms"}, `trap '' TERM; ` + waitForever, nil, exitLost, "ending the command"},
 		"kill":            {[]string{"--on-lost", "kill"}, onTerm + waitForever, nil, exitLost, "killing the command"},
 		"ignore":          {[]string{"--on-lost", "ignore"}, "echo ready; sleep 6; echo done; exit 3", []string{"done"}, 3, "the command continues without it"},
@@ -264,16 +273,14 @@ func TestRunLostLock(t *testing.T) {
 func TestRunTerminatesJobBeforeLeaseExpires(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
-	p := s.startRun("job", append([]string{"--lease", "3s", "--kill-after", "1m"}, shellArgs(`trap 'echo term; kill -KILL $PID; exit 0' TERM; `+waitForever)...)...)
+	p := s.startRun("job", append([]string{"--lease", "3s", "--kill-after", "850ms"}, shellArgs(`trap 'echo term; kill -KILL $PID; exit 0' TERM; `+waitForever)...)...)
 	p.wantLine("ready")
 	s.process.Signal(unix.SIGSTOP)
 	p.wantLine("term")
 	s.process.Signal(unix.SIGCONT)
 	o := p.wantExit(exitLost)
-	for _, want := range []string{"--kill-after 1m does not fit", `the lease of "job" was not extended in time: ending the command`} {
-		if !strings.Contains(o.stderr, want) {
-			t.Errorf("standard error %q; want %q in it", o.stderr, want)
-		}
+	if want := `the lease of "job" was not extended in time: ending the command (SIGTERM, SIGKILL after 850ms)`; !strings.Contains(o.stderr, want) {
+		t.Errorf("standard error %q; want %q in it", o.stderr, want)
 	}
 	s.mustRunCLI("acquire", "job", "--lease=30s", "--wait", "10s")
 }
@@ -304,7 +311,7 @@ func TestRunSignalsContention(t *testing.T) {
 func TestRunStoppedBeyondTheLease(t *testing.T) {
 	t.Parallel() // waits for the lease to expire
 	s := startServer(t)
-	p := s.startRun("job", append([]string{"--lease", "3s", "--kill-after", "1m"}, shellArgs(`trap 'echo term; kill -KILL $PID; exit 0' TERM; `+waitForever)...)...)
+	p := s.startRun("job", append([]string{"--lease", "3s", "--kill-after", "850ms"}, shellArgs(`trap 'echo term; kill -KILL $PID; exit 0' TERM; `+waitForever)...)...)
 	p.wantLine("ready")
 	p.signal(unix.SIGSTOP)
 	h := s.holdLock("job") // granted when the lease has expired
@@ -404,10 +411,16 @@ func TestRunServerGoneWhileWaiting(t *testing.T) {
 	}
 }
 
-func TestQuietRunDoesNotWarnOfKillAfter(t *testing.T) {
+func TestRunChoosesALeaseForKillAfter(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
-	if o := s.startRun("job", "-q", "--kill-after", "1m", "--", "true").wantExit(0); o.stderr != "" {
-		t.Errorf("standard error %q", o.stderr)
+	for flags, want := range map[string]float64{"--kill-after 1h": 3*3600 + 3, "--kill-after 1s": 30, "--kill-after 1s --lease 10m": 600} {
+		p := s.startScript("job "+flags, waitForever)
+		p.wantLine("ready")
+		if left := float64(s.holderOf("job").Lease); left > want || left < want-20 {
+			t.Errorf("%s: %v s of the lease are left; want about %v", flags, left, want)
+		}
+		p.signal(unix.SIGTERM)
+		p.wantExit(143)
 	}
 }

@@ -102,14 +102,14 @@ func TestWhatHappensToLeftoverProcesses(t *testing.T) {
 		{"signal SIGHUP, exit SIGHUP", "SIGHUP 1s", "SIGHUP 1s", "SIGHUP 1s, SIGTERM 11.1s"},
 		{"signal SIGHUP, exit, signal SIGHUP", "SIGHUP 2s", "SIGHUP 2s", "SIGHUP 2s, SIGTERM 11.1s"},
 		{"signal SIGUSR1, exit", "", "detach 1.1s", "detach 1.1s"},
-		{"signal SIGUSR1, signal SIGUSR2, exit SIGUSR1", "", "detach 2.1s", "SIGTERM 12.1s"},
-		{"signal SIGUSR1, signal SIGUSR2, exit SIGUSR2", "", "detach 2.1s", "SIGTERM 12.1s"},
+		{"signal SIGUSR1, signal SIGUSR2, exit SIGUSR1", "", "", "SIGTERM 12.1s"}, // on Linux the deadline ends them, as after a crash
+		{"signal SIGUSR1, signal SIGUSR2, exit SIGUSR2", "", "", "SIGTERM 12.1s"},
 
 		{"waiter term, exit", "", "SIGTERM 11s", "SIGTERM 11s"},
 		{"waiter term, exit SIGTERM", "SIGTERM 1s", "SIGTERM 1s", "SIGTERM 1s"},
 		{"waiter term, exit, loss", "", "", ""}, // the deadline ends them
 		{"waiter usr1, exit", "", "detach 1.1s", "detach 1.1s"},
-		{"waiter usr1, exit SIGUSR1", "", "detach 1.1s", "SIGTERM 11.1s"},
+		{"waiter usr1, exit SIGUSR1", "", "", "SIGTERM 11.1s"},
 	} {
 		for releaseOnExit, want := range map[bool]string{false: c.linux, true: c.linuxReleaseOnExit} {
 			if !child.AwaitsDaemons {
@@ -122,16 +122,14 @@ func TestWhatHappensToLeftoverProcesses(t *testing.T) {
 	}
 }
 
-// Only --release-on-exit detaches the workers of a command that has crashed. Otherwise macOS has the deadline end them.
+// The workers of a command that has crashed are never detached. Unless run awaits daemons, the deadline ends them.
 func TestLeftoversOfACrashedCommand(t *testing.T) {
-	for steps, detach := range map[string]string{
-		"exit SIGSEGV": "detach 100ms", "exit SIGUSR1": "detach 100ms", "signal SIGUSR1, exit SIGSEGV": "detach 1.1s",
-	} {
-		for releaseOnExit, want := range map[bool]string{false: "", true: detach} {
+	for _, steps := range []string{"exit SIGSEGV", "exit SIGUSR1", "signal SIGUSR1, exit SIGSEGV"} {
+		for _, releaseOnExit := range []bool{false, true} {
 			got, warnings := superviseLeftovers(t, steps, func(r *runner) { r.options.ReleaseOnExit = releaseOnExit })
 			ended := strings.Contains(warnings, "ending them (SIGTERM, SIGKILL after 10s), because a signal has killed the command")
-			if got != want || ended != (!releaseOnExit && !child.AwaitsDaemons) {
-				t.Errorf("%s (--release-on-exit=%t): %q, %q; want %q", steps, releaseOnExit, got, warnings, want)
+			if got != "" || ended != (releaseOnExit || !child.AwaitsDaemons) {
+				t.Errorf("%s (--release-on-exit=%t): %q, %q", steps, releaseOnExit, got, warnings)
 			}
 		}
 	}

@@ -26,8 +26,8 @@ func allOptions(p Platform) map[string]*Options {
 	all := map[string]*Options{}
 	for _, loss := range []Options{
 		{OnLost: OnLostTerm, KillAfter: 5 * time.Second},
-		{OnLost: OnLostTerm, KillAfter: 17 * time.Second, KillAfterGiven: true},
-		{OnLost: OnLostKill, KillAfter: 9 * time.Second}, // after --max-hold, that outlasts the lease
+		{OnLost: OnLostTerm, KillAfter: 17 * time.Second}, // the lease shortens it
+		{OnLost: OnLostKill, KillAfter: 9 * time.Second},  // after --max-hold, that outlasts the lease
 		{OnLost: OnLostIgnore, KillAfter: 5 * time.Second},
 	} {
 		for _, maxHold := range []time.Duration{0, 22 * time.Second} {
@@ -138,7 +138,7 @@ func (w *world) checkState() {
 		return
 	}
 	// This holds before run has handled its pending events too, because it may be stopped.
-	if !w.gone() && !w.killSent && o.OnLost != OnLostIgnore && !o.MayOutlastLease() {
+	if !w.gone() && !w.killSent && o.OnLost != OnLostIgnore {
 		for i, until := range w.until {
 			w.require(!w.held[i] || w.killTime() < until, "SIGKILL is not due before the lease ends")
 		}
@@ -161,10 +161,10 @@ func (w *world) checkState() {
 	w.require(w.nextInstant() != never || !w.killSent, "run waits for ever for a process that survives SIGKILL")
 }
 
-// mustEndAfterCrash reports whether nothing but the command's crash has ended a job that has no way to await daemons.
+// mustEndAfterCrash reports whether nothing but the command's crash has ended a job that does not await daemons.
 func (w *world) mustEndAfterCrash() bool {
 	o := w.job.options
-	return w.crashedAt != never && !o.AwaitsDaemons && !o.ReleaseOnExit && w.job.request == noRequest
+	return w.crashedAt != never && o.leavesDaemons() && w.job.request == noRequest
 }
 
 // checkReasonForSignal requires a reason for the guardian's first signal, and notes if a lease is the reason for one.

@@ -8,7 +8,8 @@ import (
 
 // faults are deliberate bugs, each with the violation that TestEveryOrderOfEvents must report.
 var faults = []struct{ name, file, old, changed, violation string }{
-	{"a killed command has exited by itself", "job.go", "s.status.Signal != 0 && !s.ReleaseOnExit", "false", "released while the worker runs"},
+	{"a killed command has exited by itself", "job.go", "s.mayDetach() && s.status.Signal != 0", "false", "released while the worker runs"},
+	{"--release-on-exit leaves a killed command's worker", "job.go", "s.mayDetach() && s.status.Signal != 0", "s.mayDetach() && s.status.Signal != 0 && !s.ReleaseOnExit", "released while the worker runs"},
 	{"a crash ends nothing", "job.go", "s.onCrash()", "", "continues after the command's crash"},
 	{"a stopped job is detached", "job.go", " && s.request == noRequest", "", "a stopped job is detached|released while the worker runs"},
 	{"the grace period repeats SIGTERM", "job.go", "if sig == SIGTERM {", "if sig == SIGTERM && s.phase == settling {", "twice for one request"},

@@ -22,22 +22,16 @@ const (
 // Options are the flags of run that matter once the command has started.
 type Options struct {
 	Platform
-	Schedule       Schedule
-	OnLost         LostPolicy
-	KillAfter      time.Duration
-	KillAfterGiven bool
-	MaxHold        time.Duration // 0 = unlimited
-	ReleaseOnExit  bool
-	Quiet          bool
-	Key            string // the first one given, for messages
+	Schedule      Schedule
+	OnLost        LostPolicy
+	KillAfter     time.Duration
+	MaxHold       time.Duration // 0 = unlimited
+	ReleaseOnExit bool
+	Quiet         bool
+	Key           string // the first one given, for messages
 
 	OnContended     Signal // 0 = none
 	OnContendedName string
-}
-
-// MayOutlastLease reports whether an explicit --kill-after is longer than the lease allows.
-func (o *Options) MayOutlastLease() bool {
-	return o.HasSignals && o.OnLost == OnLostTerm && o.KillAfterGiven && o.KillAfter > o.Schedule.KillGrace()
 }
 
 // leavesDaemons reports whether the lock is released as soon as the command exits by itself.

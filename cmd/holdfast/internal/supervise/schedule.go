@@ -36,6 +36,16 @@ func NewSchedule(lease time.Duration, policy LostPolicy, killAfter time.Duration
 	return s
 }
 
+// LeaseFor returns the shortest lease, in whole seconds, whose KillGrace is all of killAfter.
+// That must be at most a few years.
+func LeaseFor(killAfter time.Duration) time.Duration {
+	lease := (3 * killAfter).Truncate(time.Second)
+	for NewSchedule(lease, OnLostTerm, killAfter).KillGrace() < killAfter {
+		lease += time.Second
+	}
+	return lease
+}
+
 // KillGrace returns the time between SIGTERM and SIGKILL that fits into the lease.
 func (s Schedule) KillGrace() time.Duration { return s.TermAtRemaining - s.KillAtRemaining }
 

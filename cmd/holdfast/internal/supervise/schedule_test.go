@@ -5,6 +5,17 @@ import (
 	"time"
 )
 
+func TestLeaseFor(t *testing.T) {
+	const s, ms = time.Second, time.Millisecond
+	for killAfter, want := range map[time.Duration]time.Duration{
+		0: 0, ms: s, 1700 * ms: 6 * s, 1701 * ms: 7 * s, 5 * s: 18 * s, 9 * s: 30 * s, 15 * s: 48 * s, time.Hour: 3*time.Hour + 3*s,
+	} {
+		if got := LeaseFor(killAfter); got != want {
+			t.Errorf("LeaseFor(%v) = %v; want %v", killAfter, got, want)
+		}
+	}
+}
+
 func TestLeaseSchedule(t *testing.T) {
 	const s, ms = time.Second, time.Millisecond
 	for _, c := range []struct {

@@ -52,7 +52,7 @@ func (s *step) setDeadline() {
 }
 
 // onMaxHold starts to terminate the job. The lease is extended until the job has exited, and still
-// sets the latest time for SIGKILL if --kill-after fits into it.
+// sets the latest time for SIGKILL.
 func (s *step) onMaxHold() {
 	if s.termination.hasBegun() {
 		return
@@ -108,8 +108,6 @@ func (s *step) onOverdue(sig Signal) {
 			s.termination.abortErr = reason
 			s.warn("%v: killing the command", reason)
 		}
-	case s.MayOutlastLease():
-		s.abort(reason, s.KillAfter)
 	default:
 		s.abort(reason, s.Schedule.KillGrace())
 	}

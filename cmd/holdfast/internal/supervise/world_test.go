@@ -137,8 +137,8 @@ func (w *world) endCommand(status Exited) {
 	if !fromRun && (stopped || status.Signal != 0) {
 		w.request()
 	}
-	w.byItself = !stopped && (o.ReleaseOnExit || (!o.AwaitsDaemons && status.Signal == 0))
-	if status.Signal != 0 && !stopped && !fromRun {
+	w.byItself = !stopped && o.leavesDaemons() && status.Signal == 0
+	if status.Signal != 0 && !stopped && (!fromRun || o.AwaitsDaemons) {
 		w.crashedAt = w.now
 	}
 }
@@ -150,9 +150,6 @@ func (w *world) killTime() time.Duration {
 	o, term := w.job.options, min(w.termSentAt, w.term)
 	if w.termSentAt != never {
 		term = w.termSentAt
-	}
-	if term != never && o.MayOutlastLease() {
-		return term + o.KillAfter
 	}
 	return min(min(term+o.KillAfter, never), w.kill)
 }

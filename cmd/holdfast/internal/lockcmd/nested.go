@@ -1,0 +1,102 @@
+package lockcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"holdfast/client"
+	"holdfast/cmd/holdfast/internal/cli"
+)
+
+// EnvRunHolds lists the locks of all enclosing runs, each as a line from DescribeHold.
+const EnvRunHolds = "_HOLDFAST_RUN_HOLDS"
+
+// runHoldFormat has the fields of runHold.
+const runHoldFormat = "%d %d %t %q\n"
+
+// runHold is a lock that an enclosing run had when it started its command.
+type runHold struct {
+	pid    int
+	token  uint64
+	shared bool
+	key    string
+}
+
+// DescribeHold returns the line of EnvRunHolds for a lock that this process has acquired with these
+// flags. A semaphore has none, because its other slots can become free.
+func (f *Flags) DescribeHold(lock *client.Lock) string {
+	if f.Slots > 1 {
+		return ""
+	}
+	return fmt.Sprintf(runHoldFormat, os.Getpid(), lock.Token(), f.shared, lock.Key())
+}
+
+// parseRunHolds skips the lines that it cannot read.
+func parseRunHolds(text string) (holds []runHold) {
+	for line := range strings.Lines(text) {
+		var h runHold
+		if _, err := fmt.Sscanf(line, runHoldFormat, &h.pid, &h.token, &h.shared, &h.key); err == nil {
+			holds = append(holds, h)
+		}
+	}
+	return holds
+}
+
+// checkNesting refuses an unlimited wait for a lock that only an enclosing run could free, because
+// that run waits for this command.
+func (f *Flags) checkNesting(ctx context.Context, c *client.Client, holds []runHold, wanted []Keys) error {
+	if f.Wait >= 0 || f.Slots > 1 {
+		return nil
+	}
+	holds = slices.DeleteFunc(holds, func(h runHold) bool { return (h.shared && f.shared) || !h.isRunAlive() })
+	for _, keys := range wanted {
+		// The server is asked last, because it then sends the run no notices until the run's next extension.
+		if keys.allHave(holds, func(runHold) bool { return true }) && keys.allHave(holds, func(h runHold) bool { return h.isHeld(ctx, c) }) {
+			return fmt.Errorf("an enclosing run holds %s and is not reentrant, so this command would wait for ever", keys.list())
+		}
+	}
+	return nil
+}
+
+// allHave reports whether each key has a hold that counts.
+func (ks Keys) allHave(holds []runHold, counts func(runHold) bool) bool {
+	for _, key := range ks {
+		if !slices.ContainsFunc(holds, func(h runHold) bool { return h.key == key && counts(h) }) {
+			return false
+		}
+	}
+	return true
+}
+
+// isRunAlive is false in a daemon that the run has left behind. The grant can outlast the run, as
+// with --hold-at-least, but then ends by itself.
+func (h runHold) isRunAlive() bool {
+	p, err := os.FindProcess(h.pid)
+	if err != nil {
+		return false
+	}
+	defer p.Release()
+	return !errors.Is(p.Signal(syscall.Signal(0)), os.ErrProcessDone)
+}
+
+// isHeld reports whether c's cluster has the grant. It asks with an extension that changes no lease,
+// because a query would need the read scope. It waits through an outage, as the acquire would.
+func (h runHold) isHeld(ctx context.Context, c *client.Client) bool {
+	for {
+		_, err := c.ExtendAtLeast(ctx, h.key, h.token, time.Millisecond)
+		if !errors.Is(err, client.ErrNoActive) {
+			return err == nil
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(cli.RetryPause):
+		}
+	}
+}
