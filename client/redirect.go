@@ -40,6 +40,9 @@ func (c *Client) describeDeadRedirectLocked() string {
 		return fmt.Sprintf("; redirected to node %q at %s, but %v: set HOLDFAST_ADVERTISE_NATIVE on that node "+
 			"to an address that leads to it from this machine, or add such an address", to.node, to.addr, other)
 	}
+	if errors.Is(to.dialErr, connenv.ErrClearText) {
+		return fmt.Sprintf("; redirected to node %q at %s: %v", to.node, to.addr, to.dialErr)
+	}
 	outcome := "has not answered"
 	switch {
 	case to.dialErr != nil:

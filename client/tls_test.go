@@ -197,7 +197,7 @@ func TestRedirectFromLoopbackSendsNoTokenInClearText(t *testing.T) {
 			if h.client, err = NewFromEnv(WithDialer(h.net.Dial)); err != nil {
 				h.Fatal(err)
 			}
-			_, err = h.client.TryAcquire(h.Context(), "k")
+			err = h.client.Lead(h.Context(), "k", workFor(0))
 			hellos := len(h.nodes[0].Requests(wire.OpHello))
 			if refused != strings.Contains(fmt.Sprint(err), "set HOLDFAST_TLS=false") || refused != (hellos == 0) {
 				h.Errorf("HOLDFAST_TLS=%s: %d hellos, %v", off, hellos, err)

@@ -1,8 +1,12 @@
 package main
 
 import (
+	"io"
 	"strings"
 	"testing"
+
+	"holdfast/cmd/holdfast/internal/cli"
+	"holdfast/internal/test/harness"
 )
 
 // Linux connects 0.0.0.0 to loopback, so that address stands for another machine here.
@@ -43,4 +47,39 @@ func TestAuthTokenIsNotSentInClearText(t *testing.T) {
 			t.Errorf("%s http://: %+v", command, o)
 		}
 	}
+}
+
+// Only an address beyond loopback shows that the user accepts clear text on the network.
+func TestWhichHTTPAddressesTurnTLSOffForTheNativePort(t *testing.T) {
+	t.Parallel()
+	const token = "HOLDFAST_AUTH_TOKEN=a-token-for-this-test"
+	s := startServer(t, token)
+	for addr, want := range map[string]bool{s.httpAddr: false, elsewhere(s.httpAddr): true} {
+		target, err := cli.NewApp("test", []string{token, "HOLDFAST_HTTP_ADDRS=http://" + addr}, nil, io.Discard).ResolveTarget("")
+		if err != nil || target.Session.TLS.Off != want {
+			t.Errorf("%s: %+v, %v", addr, target, err)
+		}
+	}
+}
+
+// An operator on a standby's machine names only loopback, but the cluster names other hosts.
+func TestCommandsOnLoopbackDoNotBlameTheOtherNodes(t *testing.T) {
+	t.Parallel()
+	const token = "HOLDFAST_AUTH_TOKEN=a-token-for-this-test"
+	c := harness.NewCluster(t, 2, token, harness.SlowFailureDetection)
+	c.Nodes[0].Env = []string{"HOLDFAST_ADVERTISE_HTTP=http://n1.invalid:7621"} // never dialled
+	nodes := startServers(t, c)
+	harness.Poll(t, "a standby in sync", func() bool {
+		return strings.Contains(runCLI(t.Context(), []string{token}, "status", "--http", nodes[0].httpAddr).stdout, "Healthy: all 2 nodes are in sync.\n\nn1 is active")
+	})
+	for _, command := range []string{"status", "member can-stop n2", "ls", "handoff n2"} {
+		o := runCLI(t.Context(), []string{token}, strings.Fields(command+" --http "+nodes[1].httpAddr)...)
+		if o.code != exitFailure || !strings.Contains(o.stderr, "set HOLDFAST_TLS=false") {
+			t.Errorf("%s: %+v", command, o)
+		}
+	}
+	nodes[0].process.Kill()
+	harness.Poll(t, "a status that needs no response of the dead node", func() bool {
+		return strings.Contains(runCLI(t.Context(), []string{token}, "status", "--http", nodes[1].httpAddr).stdout, "n2 is active")
+	})
 }

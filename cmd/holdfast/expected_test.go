@@ -30,7 +30,7 @@ const (
 	adviceAuth      = "Name the auth token's file with --auth-token-file or HOLDFAST_AUTH_TOKEN_FILE, or set HOLDFAST_AUTH_TOKEN."
 	adviceScope     = "This needs an auth token with that scope and key prefix: 'holdfast token' creates one."
 	adviceForward   = "add its URL, or set HOLDFAST_HTTP_STANDBY=forward on the nodes"
-	adviceNoTLS     = "That port does not use TLS: omit the --tls flags and use http://, which sends an auth token in clear text."
+	adviceNoTLS     = "That port does not use TLS: use http:// and no --tls flags. An auth token is then sent in clear text."
 	adviceUnknownCA = "Pass the CA certificate with --tls-ca or HOLDFAST_TLS_CA."
 )
 

@@ -9,7 +9,7 @@ import (
 // Deadline specifies when a command and its descendants are terminated. A zero time means never.
 type Deadline struct {
 	Term time.Time // SIGTERM, and SIGKILL after Command.KillAfter
-	Kill time.Time // SIGKILL at the latest, but see Command.FullKillAfter
+	Kill time.Time // SIGKILL at the latest
 }
 
 // Passed reports whether a signal is due at now.
@@ -34,16 +34,15 @@ type watchdog struct {
 	killAfter      time.Duration
 	overdueSignals chan syscall.Signal // buffered for both SIGTERM and SIGKILL
 
-	mu            sync.Mutex // guards the fields below
-	deadline      Deadline
-	fullKillAfter bool
-	termSentAt    time.Time // when SIGTERM was sent
-	killSent      bool
-	timer         *time.Timer
+	mu         sync.Mutex // guards the fields below
+	deadline   Deadline
+	termSentAt time.Time // when SIGTERM was sent
+	killSent   bool
+	timer      *time.Timer
 }
 
 func newWatchdog(j job, c *Command, d Deadline) *watchdog {
-	w := &watchdog{job: j, killAfter: c.KillAfter, fullKillAfter: c.FullKillAfter, overdueSignals: make(chan syscall.Signal, 2)}
+	w := &watchdog{job: j, killAfter: c.KillAfter, overdueSignals: make(chan syscall.Signal, 2)}
 	w.SetDeadline(d)
 	return w
 }
@@ -64,7 +63,7 @@ func (w *watchdog) onParentDeath(sig syscall.Signal) {
 	defer w.mu.Unlock()
 	switch sig {
 	case syscall.SIGTERM:
-		w.deadline.Term, w.fullKillAfter = time.Now(), false
+		w.deadline.Term = time.Now()
 	case syscall.SIGKILL:
 		w.deadline.Kill = time.Now()
 	}
@@ -103,8 +102,6 @@ func (w *watchdog) enforceLocked() {
 // nextSignalLocked returns the next signal and its time, which is zero if there is none.
 func (w *watchdog) nextSignalLocked() (syscall.Signal, time.Time) {
 	switch {
-	case !w.termSentAt.IsZero() && w.fullKillAfter:
-		return syscall.SIGKILL, w.termSentAt.Add(w.killAfter)
 	case !w.termSentAt.IsZero():
 		return syscall.SIGKILL, earlier(w.termSentAt.Add(w.killAfter), w.deadline.Kill)
 	case !w.deadline.Term.IsZero():

@@ -17,10 +17,8 @@ type Command struct {
 	Args []string // including the command name
 	Env  []string
 
-	// KillAfter is the time from the deadline's SIGTERM to SIGKILL. Deadline.Kill shortens it,
-	// unless FullKillAfter is set and this process is alive.
-	KillAfter     time.Duration
-	FullKillAfter bool
+	// KillAfter is the time from the deadline's SIGTERM to SIGKILL. Deadline.Kill shortens it.
+	KillAfter time.Duration
 
 	// KillMargin is the time from Deadline.Kill to the end of the lease. With polling, SIGKILL waits
 	// for part of it for a list of the processes. 0 means a second.

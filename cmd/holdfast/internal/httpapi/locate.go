@@ -31,6 +31,7 @@ func (v *NodeView) IsActive() bool {
 // the active node's address leads to another cluster.
 func (c *Client) Locate(ctx context.Context) (*NodeView, error) {
 	var other *NodeView
+	var clearText error
 	noActive := &NoActiveError{}
 	failed := map[url.URL]error{} // has every address that was tried
 	for next := c.basesInOrder(); len(next) > 0; {
@@ -47,6 +48,9 @@ func (c *Client) Locate(ctx context.Context) (*NodeView, error) {
 			if errors.As(err, &refused) && !refused.IsRetryable() {
 				return nil, err
 			}
+			if errors.Is(err, errClearTextElsewhere) {
+				clearText = err
+			}
 			noActive.Errs = append(noActive.Errs, err)
 		case nv.IsActive():
 			c.moveToFront(base)
@@ -61,6 +65,9 @@ func (c *Client) Locate(ctx context.Context) (*NodeView, error) {
 				next = append(nv.View.Active.Addresses.baseURLs(), next...)
 			}
 		}
+	}
+	if clearText != nil {
+		return nil, clearText
 	}
 	if other == nil {
 		return nil, noActive

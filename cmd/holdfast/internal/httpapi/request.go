@@ -156,12 +156,15 @@ func (c *Client) checkRedirect(ctx context.Context, from, to url.URL) error {
 	return &Problem{Code: "bad-redirect", From: from.String(), Detail: fmt.Sprintf("redirects to %s: not followed, %v", to.String(), c.whyNotAllowed(to))}
 }
 
+// errClearTextElsewhere fails a command whose result would otherwise blame a healthy node.
+var errClearTextElsewhere = errors.New("as it would send the auth token in clear text; " + connenv.AllowByVariable)
+
 // whyNotAllowed explains why requests may not be sent to base.
 func (c *Client) whyNotAllowed(base url.URL) error {
 	hasHTTP := slices.ContainsFunc(c.cfg.Bases, func(configured *url.URL) bool { return configured.Scheme == "http" })
 	switch {
 	case c.isTLSDowngrade(base) && hasHTTP:
-		return errors.New("as it would send the auth token in clear text; " + connenv.AllowByVariable)
+		return errClearTextElsewhere
 	case c.isTLSDowngrade(base):
 		return errors.New("as it would send the auth token in clear text: only https addresses were named")
 	}

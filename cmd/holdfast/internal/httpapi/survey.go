@@ -72,14 +72,18 @@ func (c *Client) SurveyWithin(ctx context.Context, timeout time.Duration) (*Surv
 		return nil, noActive
 	}
 	s.fetchForwardedViews(ctx, c, s.views[0])
-	for base, err := range s.fetchViews(ctx, c, s.untriedAddresses(failed)) {
-		if isOtherCluster(err) {
-			failed[base] = err
-		}
-	}
+	unreached := s.fetchViews(ctx, c, s.untriedAddresses(failed))
 	for _, nv := range s.views {
 		if s.Best == nil || nv.isMoreAuthoritativeThan(s.Best) {
 			s.Best = nv
+		}
+	}
+	for base, err := range unreached {
+		if errors.Is(err, errClearTextElsewhere) && !s.isDown(base) {
+			return nil, err
+		}
+		if isOtherCluster(err) {
+			failed[base] = err
 		}
 	}
 	for _, base := range c.basesInOrder() {

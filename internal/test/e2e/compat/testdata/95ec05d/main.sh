@@ -18,7 +18,7 @@ exits 0 extend cli "$token" --lease 10m
 exits 0 release cli "$token"
 exits 76 release cli "$token"
 exits 76 extend cli "$token"
-exits 7 run cli --try --lease 15s --kill-after 5s -- sh -c "[ \$HOLDFAST_FENCING_TOKEN -gt $token ] && exit 7"
+exits 7 run cli --try --lease 18s --kill-after 5s -- sh -c "[ \$HOLDFAST_FENCING_TOKEN -gt $token ] && exit 7"
 
 eval "$("$holdfast" acquire cli --lease 30s --try --shared --format env)"
 exits 0 run cli --try --shared -- true
