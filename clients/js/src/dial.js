@@ -17,7 +17,18 @@ const IDLE_DIAL_MS = 1500;
 const READ_BYTES = 16 * 1024;
 
 /** The code of the error where HTTP is spoken. */
-export const HTTP_PORT = "HTTP_PORT";
+const HTTP_PORT = "HTTP_PORT";
+
+/** The code of the error where TLS is used only because of the auth token, and the node has none. */
+const PLAIN_PORT = "PLAIN_PORT";
+
+/**
+ * Whether a dial has failed because the address speaks another protocol, which no retry changes.
+ *
+ * @param {any} error
+ * @returns {boolean}
+ */
+export const isPortError = (error) => [HTTP_PORT, PLAIN_PORT].includes(error?.code);
 
 const SOFTWARE = "holdfast-js/0.3.0"; // tools/version.sh writes the version
 
@@ -154,7 +165,8 @@ function explained(error, advice) {
   // Bun takes plain text for a completed handshake without a certificate.
   const hasNoCertificate = error.code === "ERR_TLS_CERT_ALTNAME_INVALID" && error.cert && Object.keys(error.cert).length === 0;
   if (error.code !== "ERR_SSL_WRONG_VERSION_NUMBER" && !hasNoCertificate) return error;
-  return new Error(`this port does not speak TLS${advice && ` (${advice})`}`, { cause: error }); // OpenSSL names the line of its source
+  const plain = new Error(`this port does not speak TLS${advice && ` (${advice})`}`, { cause: error }); // OpenSSL names the line of its source
+  return advice ? Object.assign(plain, { code: PLAIN_PORT }) : plain;
 }
 
 /** @param {import("./wire.js").Reply} reply */

@@ -1,5 +1,5 @@
 import { now, runningTime } from "./clock.js";
-import { HTTP_PORT } from "./dial.js";
+import { isPortError } from "./dial.js";
 import { HoldfastError } from "./errors.js";
 import { matches, redirectRefusal } from "./identity.js";
 import { Member, MIN_REDIAL_MS } from "./member.js";
@@ -186,10 +186,11 @@ export class Roster {
     return Math.max(this.#failoverEnds - runningTime(), 0);
   }
 
-  /** The refusal, if every configured address refuses this client, is too old, or is no native port. */
+  /** The refusal, if every configured address refuses this client, is too old, or speaks another protocol. */
   get refusal() {
     const errors = this.#configured().map(({ connection, error }) => (connection ? null : error));
-    return errors.every((error) => ["UNAUTHORIZED", "UPGRADE_NEEDED", HTTP_PORT].includes(/** @type {any} */ (error)?.code)) ? errors[0] : null;
+    const isRefusal = (/** @type {any} */ error) => isPortError(error) || ["UNAUTHORIZED", "UPGRADE_NEEDED"].includes(error?.code);
+    return errors.every(isRefusal) ? errors[0] : null;
   }
 
   #configured() {

@@ -2,6 +2,7 @@
 // an error from the work may be about another lock.
 
 import { acquire } from "./acquire.js";
+import { isPortError } from "./dial.js";
 import { closedError, HoldfastError } from "./errors.js";
 import { Lock } from "./lock.js";
 import { invalid } from "./options.js";
@@ -59,6 +60,7 @@ export async function acquireAndRun(core, order, work) {
  */
 function notStarted(key, error) {
   const { code, cause, serverCode = 0 } = error;
+  if (isPortError(cause)) throw error;
   if (code === "NOT_ACQUIRED") return failure(cause ? "unavailable" : "busy", key, error);
   if (code === "NO_ACTIVE" || PASSING.includes(serverCode)) return failure("unavailable", key, error);
   if (code !== "LOST" && code !== "RELEASED") throw error;

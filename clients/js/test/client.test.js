@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { Client, HoldfastError } from "../src/index.js";
+import { Client, HoldfastError, tryWithLock } from "../src/index.js";
 import { Node, until } from "./nodes.js";
 import { random } from "./random.js";
 
@@ -313,6 +313,7 @@ test("the wrong port", async () => {
     await assert.rejects(lost.acquire("k"), why);
     await assert.rejects(lost.ready(), why); // which would wait for a node that is only not there yet, as
     await assert.rejects(lost.lead("k", () => {}), why);
+    await assert.rejects(tryWithLock(lost, "k", () => {}), why);
     await lost.close();
     answer += "This port speaks HTTP, Holdfast's native protocol is served at [::1]:7000.\n";
   }

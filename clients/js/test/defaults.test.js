@@ -9,6 +9,7 @@ import { abort, assertAbout, heldFor, LOSSY, simulated, sleep, watched } from ".
 const ticket = Buffer.from("0123456789abcdef");
 const FAILURE = new Error("the work has failed");
 const KEPT_MS = 100_000;
+const BAD_ARGUMENT = 4;
 
 /** @type {string[]} */
 const warnings = [];
@@ -129,6 +130,16 @@ simulated("after the early notice only the program releases the key", {}, async 
   assert.deepEqual([lock.held, node.released], [false, []]);
   await assert.rejects(lock.release(), { reason: "expired" });
   await sleep(10);
+  assert.deepEqual(node.released, [1]);
+});
+
+simulated("a rollback of acquireAll frees a key that was lost early", {}, async (client, node) => {
+  node.hook = ({ op, key }) => op === "E" || (op === "A" && key === "b");
+  const acquiring = client.acquireAll(["a", "b"]);
+  await sleep(26_000);
+  assert.deepEqual(node.released, []);
+  node.requests("A").at(-1).refuse(BAD_ARGUMENT);
+  await assert.rejects(acquiring, { serverCode: BAD_ARGUMENT });
   assert.deepEqual(node.released, [1]);
 });
 

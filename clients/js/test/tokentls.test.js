@@ -14,21 +14,24 @@ import { Node } from "./nodes.js";
 
 const TOKEN = "open-sesame-open";
 const NAME = "locks.test";
+const TRY = 'tryWithLock(client, "jobs", () => {})';
 
 /**
  * Runs a program that takes a lock and never releases it. Every name leads to this machine.
  *
  * @param {string} args of the constructor
  * @param {Record<string, string>} [env]
- * @returns {Promise<string>} "held", or the error's message
+ * @param {string} [call] another use of `client`
+ * @returns {Promise<string>} "held", the outcome of a try, or the error's message
  */
-async function acquire(args, env = {}) {
+async function acquire(args, env = {}, call = 'client.acquire("jobs/" + process.pid)') {
   const program = `
     import dns from "node:dns";
-    import { Client } from ${JSON.stringify(new URL("../src/index.js", import.meta.url).href)};
+    import { Client, tryWithLock } from ${JSON.stringify(new URL("../src/index.js", import.meta.url).href)};
     const { lookup } = dns;
     dns.lookup = (_, ...rest) => lookup("127.0.0.1", ...rest);
-    console.log(await new Client(${args}).acquire("jobs/" + process.pid).then(() => "held", (error) => error.message));`;
+    const client = new Client(${args});
+    console.log(await ${call}.then((result) => result?.outcome ?? "held", (error) => error.message));`;
   const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", program], { env, timeout: 60_000 });
   return stdout.trim();
 }
@@ -78,6 +81,22 @@ test("the error of a node without TLS names the way that applies, and a held loc
   assert.match(await acquire("undefined, { reconnectMs: 50 }", env), /because of the auth token.*HOLDFAST_TLS=false/);
   assert.equal(await acquire(`"${address}", { authToken: "${TOKEN}", tls: false }`), "held");
   assert.equal(await acquire("", { ...env, HOLDFAST_TLS: "false" }), "held");
+});
+
+for (const call of [TRY, "client.ready()", 'client.lead("jobs", () => {})']) {
+  test(`a node without TLS is a refusal for ${call}`, async (t) => {
+    const env = { HOLDFAST_ADDRS: await start(t), HOLDFAST_AUTH_TOKEN: TOKEN };
+    assert.match(await acquire("", env, call), /because of the auth token/);
+  });
+}
+
+test("it is an outage with explicit TLS, or if another address is down", async (t) => {
+  const address = await start(t);
+  const stopped = await new Node().start();
+  await stopped.stop("SIGKILL");
+  for (const env of [{ HOLDFAST_ADDRS: address, HOLDFAST_TLS: "true" }, { HOLDFAST_ADDRS: `${address},${stopped.address}` }]) {
+    assert.equal(await acquire("undefined, { reconnectMs: 50 }", { ...env, HOLDFAST_AUTH_TOKEN: TOKEN }, TRY), "unavailable");
+  }
 });
 
 test("it trusts the CAs that Node trusts", async (t) => {

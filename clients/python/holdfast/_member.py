@@ -16,7 +16,7 @@ from functools import partial
 from typing import Protocol
 
 from ._config import Config, split_address
-from ._connection import Connection, Listener
+from ._connection import Connection, Listener, PortError
 from ._errors import ClosedError
 from ._first_byte import FirstByte
 from ._fork import inode
@@ -415,7 +415,8 @@ def _explained(error: Exception, token_tls: TokenTLS | None) -> Exception:
     if isinstance(error, TimeoutError) and not str(error):
         return TimeoutError(f"no answer within {CONNECT_TIMEOUT:.0f} s")
     if isinstance(error, ssl.SSLError) and error.reason == "WRONG_VERSION_NUMBER":
-        return ConnectionError("this port does not speak TLS" + (f" ({token_tls.advice})" if token_tls else ""))
+        message = "this port does not speak TLS"
+        return PortError(f"{message} ({token_tls.advice})") if token_tls else ConnectionError(message)
     if isinstance(error, OSError) and error.errno and not isinstance(error, (ssl.SSLError, socket.gaierror)):
         return ConnectionError(_system_message(error).lower())  # asyncio's words do not say what was wrong
     return error

@@ -377,6 +377,8 @@ class Endings(AsyncTest):
                     for call in client.lock(self.key).acquire(), client.ready(), client.lead(self.key, lead):
                         with self.assertRaisesRegex(holdfast.NoActiveError, f"{host}:{port}: this is an HTTP port; {native}$"):
                             await call
+                    with self.assertRaisesRegex(holdfast.NoActiveError, "this is an HTTP port"):
+                        await client.try_with_lock(self.key, lead)
                 answer += b"This port speaks HTTP, Holdfast's native protocol is served at 10.0.0.1:7000.\n"
 
 

@@ -145,6 +145,15 @@ class Notice(WatchedTest):
         await asyncio.sleep(0.01)
         self.assertEqual(node.released, [1])
 
+    async def test_a_rollback_of_several_keys_frees_one_that_was_lost_early(self) -> None:
+        node = await self.watch()
+        node.hook = lambda request: request.op == "E" or request in node.requests("A")[1:]
+        acquiring = asyncio.create_task(self.client.lock_all(["a", "b"]).acquire())
+        await asyncio.sleep(26)
+        self.assertEqual(node.released, [])
+        await self.give_up(acquiring)
+        self.assertEqual(node.released, [1])
+
     async def test_a_replay_does_not_free_the_key_while_the_work_stops(self) -> None:
         node = await self.hold(LOSSY, lease=12, auto_extend=True)
         node.intercept("E", times=ALWAYS)

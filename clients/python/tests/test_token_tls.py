@@ -5,12 +5,14 @@ from __future__ import annotations
 import socket
 import subprocess
 import tempfile
+import threading
 import unittest
+from collections.abc import Callable
 from typing import Any
 from unittest import mock
 
 import holdfast
-from nodes import Node
+from nodes import PATIENCE, Node
 from test_environment import SECRET, config, environment
 
 NAME = "locks.test"
@@ -60,6 +62,29 @@ class Connections(unittest.TestCase):
         self.acquire(address, auth_token=SECRET, tls=False)
         with environment(ADDRS=address, AUTH_TOKEN=SECRET, TLS="false"):
             self.acquire()
+
+    def test_a_node_without_tls_is_a_refusal(self) -> None:
+        client = self.enterContext(holdfast.Client(self.start(), auth_token=SECRET))
+        calls: dict[str, Callable[[], object]] = {
+            "try": lambda: client.try_with_lock("jobs", print),
+            "ready": client.ready,
+            "lead": lambda: client.lead("jobs", print),
+        }
+        watchdog = threading.Timer(PATIENCE, client.close)
+        watchdog.start()
+        self.addCleanup(watchdog.cancel)
+        for name, call in calls.items():
+            with self.subTest(name), self.assertRaisesRegex(holdfast.NoActiveError, "because of the auth token"):
+                call()
+
+    def test_it_is_an_outage_with_explicit_tls_or_if_another_address_is_down(self) -> None:
+        address = self.start()
+        stopped = Node()
+        stopped.kill()
+        cases: list[tuple[list[str], dict[str, Any]]] = [([address], {"tls": True}), ([address, stopped.address], {})]
+        for addresses, options in cases:
+            with self.subTest(options), holdfast.Client(addresses, auth_token=SECRET, reconnect=0.05, **options) as client:
+                self.assertEqual(client.try_with_lock("jobs", print).outcome, "unavailable")
 
     def test_it_trusts_the_systems_cas(self) -> None:
         folder = self.enterContext(tempfile.TemporaryDirectory())
