@@ -197,11 +197,26 @@ func TestRedirectFromLoopbackSendsNoTokenInClearText(t *testing.T) {
 			if h.client, err = NewFromEnv(WithDialer(h.net.Dial)); err != nil {
 				h.Fatal(err)
 			}
-			err = h.client.Lead(h.Context(), "k", workFor(0))
+			_, err = h.client.TryAcquire(h.Context(), "k")
 			hellos := len(h.nodes[0].Requests(wire.OpHello))
 			if refused != strings.Contains(fmt.Sprint(err), "set HOLDFAST_TLS=false") || refused != (hellos == 0) {
 				h.Errorf("HOLDFAST_TLS=%s: %d hellos, %v", off, hellos, err)
 			}
 		})
 	}
+}
+
+// A redirect lasts only as long as the roles do, so it is no refusal.
+func TestClientOutlastsARedirectToClearText(t *testing.T) {
+	inBubble(t, 2, func(h *harness) {
+		h.net.Add("localhost:7620", h.nodes[1])
+		var err error
+		if h.client, err = New([]string{"localhost"}, WithAuthToken("s3cret"), WithDialer(h.net.Dial)); err != nil {
+			h.Fatal(err)
+		}
+		waiting := h.startAcquire(h.Context(), "k")
+		time.Sleep(3 * time.Second)
+		h.switchOver(0, 1)
+		h.checkErr((<-waiting).err)
+	})
 }

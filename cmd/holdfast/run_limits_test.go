@@ -197,3 +197,13 @@ func wantEOF(t *testing.T, stdout *bufio.Scanner) {
 		t.Errorf("the job goes on: %v", stdout.Err())
 	}
 }
+
+func TestShortKillAfterKeepsTheDefaultLease(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, "HOLDFAST_DEFAULT_LEASE=12s")
+	s.startScript("job --kill-after 1s", waitForever).wantLine("ready")
+	s.awaitOutput("connected and extending", "show", "job")
+	if left := float64(s.holderOf("job").Lease); left < 5 { // 4 s would be enough for --kill-after
+		t.Errorf("%v s are left after an extension", left)
+	}
+}

@@ -71,3 +71,12 @@ func TestDaemonOfAFinishedRunWaitsForItsKey(t *testing.T) {
 	s.mustRunCLI("force-release", "job", "--reason", "test", "--yes")
 	daemon.wantExit(0)
 }
+
+func TestRefusedWaitLeavesTheLeaseAlone(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.startScript("job", nestedScript("@ run job -q -- true; "+waitForever)).wantLine("ready")
+	if left := float64(s.holderOf("job").Lease); left > 30 {
+		t.Errorf("%v s of a lease of 30 s are left", left)
+	}
+}

@@ -28,10 +28,9 @@ func (v *NodeView) IsActive() bool {
 
 // Locate finds the active node, for requests that each node answers about itself instead of
 // redirecting. If no active node is reachable, it returns another node that responded, unless
-// the active node's address leads to another cluster.
+// the active node's address is unusable.
 func (c *Client) Locate(ctx context.Context) (*NodeView, error) {
 	var other *NodeView
-	var clearText error
 	noActive := &NoActiveError{}
 	failed := map[url.URL]error{} // has every address that was tried
 	for next := c.basesInOrder(); len(next) > 0; {
@@ -48,9 +47,6 @@ func (c *Client) Locate(ctx context.Context) (*NodeView, error) {
 			if errors.As(err, &refused) && !refused.IsRetryable() {
 				return nil, err
 			}
-			if errors.Is(err, errClearTextElsewhere) {
-				clearText = err
-			}
 			noActive.Errs = append(noActive.Errs, err)
 		case nv.IsActive():
 			c.moveToFront(base)
@@ -66,13 +62,10 @@ func (c *Client) Locate(ctx context.Context) (*NodeView, error) {
 			}
 		}
 	}
-	if clearText != nil {
-		return nil, clearText
-	}
 	if other == nil {
 		return nil, noActive
 	}
-	if active := other.View.Active; active != nil && slices.ContainsFunc(active.Addresses.baseURLs(), func(base url.URL) bool { return isOtherCluster(failed[base]) }) {
+	if active := other.View.Active; active != nil && slices.ContainsFunc(active.Addresses.baseURLs(), func(base url.URL) bool { return isUnusable(failed[base]) }) {
 		noActive.AnyResponded = true
 		return nil, noActive
 	}

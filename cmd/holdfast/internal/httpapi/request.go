@@ -156,7 +156,7 @@ func (c *Client) checkRedirect(ctx context.Context, from, to url.URL) error {
 	return &Problem{Code: "bad-redirect", From: from.String(), Detail: fmt.Sprintf("redirects to %s: not followed, %v", to.String(), c.whyNotAllowed(to))}
 }
 
-// errClearTextElsewhere fails a command whose result would otherwise blame a healthy node.
+// errClearTextElsewhere means that the user has named only loopback, and the cluster another host.
 var errClearTextElsewhere = errors.New("as it would send the auth token in clear text; " + connenv.AllowByVariable)
 
 // whyNotAllowed explains why requests may not be sent to base.

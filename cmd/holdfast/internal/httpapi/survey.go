@@ -5,7 +5,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -13,7 +16,7 @@ import (
 // Survey holds the cluster views of all nodes that responded.
 type Survey struct {
 	Best     *NodeView // the active node's view or, without one, the most up-to-date node's
-	Failures []error   // errors of the addresses that were tried first or lead to another cluster, except for nodes known to be down
+	Failures []error   // errors of the addresses that were tried first or are unusable, except for nodes known to be down
 
 	views           []*NodeView
 	certificateErrs map[url.URL]error // why the certificate at an address was refused
@@ -40,10 +43,13 @@ func (s *Survey) CertificateErrorOf(node *Member) error {
 	return nil
 }
 
-// Explain adds to err the failures at addresses that lead to another cluster.
+// isUnusable reports whether err is due to an address or the client's settings, and not to the node.
+func isUnusable(err error) bool { return isOtherCluster(err) || errors.Is(err, errClearTextElsewhere) }
+
+// Explain adds to err the failures at unusable addresses.
 func (s *Survey) Explain(err error) error {
 	for _, failure := range s.Failures {
-		if isOtherCluster(failure) {
+		if isUnusable(failure) {
 			err = fmt.Errorf("%w; %v", err, failure)
 		}
 	}
@@ -72,23 +78,19 @@ func (c *Client) SurveyWithin(ctx context.Context, timeout time.Duration) (*Surv
 		return nil, noActive
 	}
 	s.fetchForwardedViews(ctx, c, s.views[0])
-	unreached := s.fetchViews(ctx, c, s.untriedAddresses(failed))
+	for base, err := range s.fetchViews(ctx, c, s.untriedAddresses(failed)) {
+		if isUnusable(err) {
+			failed[base] = err
+		}
+	}
 	for _, nv := range s.views {
 		if s.Best == nil || nv.isMoreAuthoritativeThan(s.Best) {
 			s.Best = nv
 		}
 	}
-	for base, err := range unreached {
-		if errors.Is(err, errClearTextElsewhere) && !s.isDown(base) {
-			return nil, err
-		}
-		if isOtherCluster(err) {
-			failed[base] = err
-		}
-	}
-	for _, base := range c.basesInOrder() {
-		if err := failed[base]; err != nil && !s.isDown(base) {
-			s.Failures = append(s.Failures, err)
+	for _, base := range slices.SortedFunc(maps.Keys(failed), func(a, b url.URL) int { return strings.Compare(a.String(), b.String()) }) {
+		if !s.isDown(base) {
+			s.Failures = append(s.Failures, failed[base])
 		}
 	}
 	return s, nil
