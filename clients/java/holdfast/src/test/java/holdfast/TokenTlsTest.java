@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.testing.Cluster;
+import java.net.InetAddress;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.Test;
@@ -78,6 +79,21 @@ class TokenTlsTest extends ServerTestBase {
                 await("a connection", () -> active.ended.get() + active.hellos.get() > 0);
                 assertEquals(0, active.hellos.get());
             }
+        }
+    }
+
+    /** The client dials a name's further and remembered IP addresses without a lookup. */
+    @Test
+    void dialByIpAddressIsProtected() throws Exception {
+        try (ScriptedNode node = new ScriptedNode("n1", "127.0.0.1", 0, ""); Holdfast local = server.builder().authToken(Cluster.TOKEN).build();
+                Grant grant = local.acquire(key)) {
+            Core core = grant.hold.core;
+            InetAddress ip = InetAddress.getByName("127.0.0.1");
+            core.loop.execute(() -> core.pool.dialExtra(Address.parse("locks.test:" + node.port()), ip, Expectation.ANY));
+            await("a connection", () -> node.ended.get() + node.hellos.get() > 0);
+            assertEquals(0, node.hellos.get());
+            core.loop.execute(() -> core.pool.dialExtra(Address.parse("localhost:" + node.port()), ip, Expectation.ANY));
+            await("a hello in plain text on loopback", () -> node.hellos.get() == 1);
         }
     }
 
