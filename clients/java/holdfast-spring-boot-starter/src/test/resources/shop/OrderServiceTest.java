@@ -43,6 +43,11 @@ class OrderServiceTest {
     }
 
     @Test
+    void callerThatJoinsTheTestsTransactionDoesNotCount(@Autowired PlatformTransactionManager manager) {
+        new TransactionTemplate(manager).executeWithoutResult(status -> ship());
+    }
+
+    @Test
     void applicationsTransactionCounts(@Autowired PlatformTransactionManager manager) {
         new TransactionTemplate(manager, new DefaultTransactionDefinition(TransactionDefinition.PROPAGATION_REQUIRES_NEW))
                 .executeWithoutResult(status -> assertThrows(IllegalStateException.class, this::ship));

@@ -49,7 +49,7 @@ final class DefaultText {
                 || text.contains(prefix + Integer.toHexString(object.hashCode())));
     }
 
-    /** It reads fields, so that it runs no code of the application and loads no lazy entity. Those of the JDK's classes are closed. */
+    /** It reads fields and calls no getter. The JDK's are closed, so it iterates those collections, which loads a lazy one that they wrap. */
     private static void forEachReference(Object object, Consumer<@Nullable Object> add) {
         try {
             ReflectionUtils.doWithFields(object.getClass(), field -> add.accept(field.get(object)),

@@ -13,7 +13,7 @@ import java.lang.annotation.Target;
  * <p>It runs outside {@code @Transactional}, and inside {@code @Async}, where it is held until a returned future completes.
  * A call inside an open transaction throws {@code IllegalStateException}, unless the thread already holds the key, the method has the
  * propagation {@code REQUIRES_NEW} or {@code NOT_SUPPORTED}, or Spring's test framework has opened the transaction. One that has ended,
- * as in an {@code AFTER_COMMIT} listener, is suspended for the call.
+ * as in an {@code AFTER_COMMIT} listener, is suspended for the call, and so is a caller's scope without a transaction.
  *
  * <p>A busy key throws {@link holdfast.NotAcquiredException}, and an outage {@link holdfast.NoActiveException}. An interrupted wait
  * throws {@code InterruptedException} if the method declares it, or else {@code NotAcquiredException} with the interrupt status set.

@@ -9,7 +9,10 @@ import java.util.Set;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 import org.springframework.expression.spel.SpelNode;
+import org.springframework.expression.spel.ast.CompoundExpression;
+import org.springframework.expression.spel.ast.MethodReference;
 import org.springframework.expression.spel.ast.OpPlus;
 import org.springframework.expression.spel.ast.VariableReference;
 import org.springframework.expression.spel.standard.SpelExpression;
@@ -22,7 +25,9 @@ final class KeyReview {
     private static final Pattern PLACEHOLDER =
             Pattern.compile("(?U)\\{(?<braced>\\w+)(?<bracedPath>(\\.\\w+)*)}|#(?<word>[^\\W\\d]\\w*)(?<path>(\\.\\w+)*)");
     private static final Pattern VARIABLE = Pattern.compile("(?U)#(\\w+)");
-    private static final Pattern ID_OR_POSITION = Pattern.compile("(.*[._])?ids?|.*(Ids?|ID)|\\d");
+    private static final Pattern ID = Pattern.compile("(.*[._])?ids?|.*(Ids?|ID)");
+    private static final Pattern STRING_OR_ITS_CLASS = Pattern.compile("'.*'|T\\((java\\.lang\\.)?String\\)");
+    private static final Set<String> TEXT_METHODS = Set.of("concat", "format", "formatted", "replace", "replaceAll", "replaceFirst", "valueOf");
 
     private KeyReview() {}
 
@@ -54,13 +59,21 @@ final class KeyReview {
 
     static IllegalArgumentException defaultText(String source, Class<?> type) {
         return new IllegalArgumentException(source + " has the default toString of " + type.getTypeName() + ", which does not identify a value; "
-                + "use an id, as in #{#order.id}, or give the class a toString, or if its hash is meant, write it as in #{#order.hashCode()}");
+                + "use an id, as in #{#order.id}, or give the class a toString; #{#order.hashCode()} excludes other instances only "
+                + "if the class computes hashCode from its value");
+    }
+
+    /** Returns whether the node turns its operands into text. For a method, that holds if it is String's. */
+    static boolean makesText(SpelNode node) {
+        return node instanceof OpPlus || (node instanceof MethodReference method && TEXT_METHODS.contains(method.getName()));
     }
 
     /** Checks the parameters that every call turns into text. */
     private static void checkParameters(SpelNode node, Parameters parameters) {
-        for (int i = 0; node instanceof OpPlus && i < node.getChildCount(); i++) {
-            checkParameters(node.getChild(i), parameters);
+        boolean callsString = node instanceof CompoundExpression && STRING_OR_ITS_CLASS.matcher(node.getChild(0).toStringAST()).matches();
+        SpelNode operator = callsString ? node.getChild(1) : node;
+        for (int i = 0; makesText(operator) && i < operator.getChildCount(); i++) {
+            checkParameters(operator.getChild(i), parameters);
         }
         Integer position = node instanceof VariableReference ? parameters.position(node.toStringAST().substring(1)) : null;
         if (position != null) {
@@ -68,20 +81,17 @@ final class KeyReview {
         }
     }
 
-    /** A hash tag or a channel's name is no mistake, so the text must resemble a parameter that the key lacks, or look like an id. */
+    /** A channel's name is no mistake, so a word after # must name a parameter, or resemble one that the key lacks, or look like an id. */
     private static void checkLiteral(Matcher text, Set<Integer> used, Parameters parameters) {
         boolean braced = text.group("braced") != null;
         String word = text.group(braced ? "braced" : "word");
         String path = text.group(braced ? "bracedPath" : "path");
-        Integer named = parameters.position(word);
-        Integer position = braced && !used.isEmpty() ? named : parameters.resembling(word);
-        String problem = text.group() + " is plain text, so calls with different arguments would lock the same key; write ";
-        String asText = ", or #{'" + text.group() + "'} if that text is meant";
-        if (position != null && (!used.contains(position) || (!braced && named != null))) {
-            throw new IllegalArgumentException(problem + "#{#" + parameters.name(position) + path + "}" + asText);
-        }
-        for (int i = 0; position == null && ID_OR_POSITION.matcher(word + path).matches() && i < parameters.count(); i++) {
-            Assert.isTrue(used.contains(i), problem + "an expression such as #{#" + parameters.name(i) + "}" + asText);
-        }
+        Integer position = parameters.resembling(word);
+        List<String> unused = IntStream.range(0, parameters.count()).filter(i -> !used.contains(i)).mapToObj(parameters::name).toList();
+        boolean lacking = position != null ? !used.contains(position) : !unused.isEmpty() && ID.matcher(word + path).matches();
+        String spelling = position != null ? "#{#" + parameters.name(position) + path + "}"
+                : "an expression such as #{#" + (unused.isEmpty() ? "id" : unused.get(0)) + "}";
+        Assert.isTrue(!braced && !lacking && parameters.position(word) == null, text.group() + " is plain text, so calls with different "
+                + "arguments would lock the same key; write " + spelling + ", or #{'" + text.group() + "'} if that text is meant");
     }
 }

@@ -95,26 +95,36 @@ final class KeyTemplate {
         for (int i = node instanceof Ternary ? 1 : 0; i < children.length; i++) {
             guardOperands(children[i]);
             if (guards) {
-                children[i] = new Operand(children[i], node instanceof OpPlus);
+                children[i] = new Operand(children[i], node);
             }
         }
     }
 
     private static final class Operand extends SpelNodeImpl {
         private final String source;
-        private final boolean becomesText;
+        private final SpelNode operator;
 
-        Operand(SpelNodeImpl operand, boolean becomesText) {
+        Operand(SpelNodeImpl operand, SpelNode operator) {
             super(operand.getStartPosition(), operand.getEndPosition(), operand);
             this.source = operand.toStringAST();
-            this.becomesText = becomesText;
+            this.operator = operator;
         }
 
         @Override
         public TypedValue getValueInternal(ExpressionState state) {
             TypedValue value = children[0].getValueInternal(state);
             Assert.notNull(value.getValue(), () -> source + " is null");
+            boolean becomesText = KeyReview.makesText(operator) && (operator instanceof OpPlus || callsString(state));
             return becomesText ? new TypedValue(checkText(source, value.getValue())) : value;
+        }
+
+        /** While SpEL evaluates a method's arguments, the method's target is the second of its context objects. */
+        private static boolean callsString(ExpressionState state) {
+            TypedValue first = state.getActiveContextObject();
+            state.popActiveContextObject();
+            Object target = ObjectUtils.unwrapOptional(state.getActiveContextObject().getValue());
+            state.pushActiveContextObject(first);
+            return target instanceof String || target == String.class;
         }
 
         @Override

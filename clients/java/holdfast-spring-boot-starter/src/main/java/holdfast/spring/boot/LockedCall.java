@@ -39,7 +39,7 @@ record LockedCall(LockedMethod method, FencedLock lock, MethodInvocation call) {
     private @Nullable Object proceed() throws Throwable {
         CurrentLock.enter(lock);
         try {
-            return LockedMethod.HAS_TRANSACTIONS ? Transactions.proceed(call) : call.proceed();
+            return LockedMethod.HAS_TRANSACTIONS ? Transactions.proceed(call, lock.getHoldCount() > 1) : call.proceed();
         } finally {
             CurrentLock.exit();
         }

@@ -76,8 +76,8 @@ final class LockedMethod {
 
     void checkCallersTransaction(MethodInvocation call) {
         require(!HAS_TRANSACTIONS || !Transactions.joinsOpenOne(call, context),
-                "it is called inside an open transaction, which may have read stale data and would commit after the release; lock the caller, "
-                + "or give this method @Transactional(propagation = REQUIRES_NEW), or NOT_SUPPORTED if it uses no database");
+                "it is called inside an open transaction, which may have read stale data and would commit after the release; lock the caller "
+                + "with the same key, or give this method @Transactional(propagation = REQUIRES_NEW), or NOT_SUPPORTED if it uses no database");
     }
 
     /** Boot defines that bean unless the property is false, or the application has an open-in-view filter or interceptor of its own. */

@@ -1,24 +1,29 @@
 package holdfast.spring.boot;
 
+import static org.springframework.transaction.TransactionDefinition.PROPAGATION_NEVER;
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_NOT_SUPPORTED;
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_REQUIRES_NEW;
 import static org.springframework.transaction.support.TransactionSynchronizationManager.isActualTransactionActive;
 import static org.springframework.transaction.support.TransactionSynchronizationManager.isSynchronizationActive;
 
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
-import java.util.function.Function;
 import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.context.ApplicationContext;
+import org.springframework.transaction.IllegalTransactionStateException;
 import org.springframework.transaction.TransactionExecution;
 import org.springframework.transaction.TransactionExecutionListener;
 import org.springframework.transaction.TransactionStatus;
 import org.springframework.transaction.interceptor.TransactionAspectSupport;
 import org.springframework.transaction.support.AbstractPlatformTransactionManager;
 import org.springframework.transaction.support.DefaultTransactionDefinition;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.transaction.support.TransactionTemplate;
 import org.springframework.util.ClassUtils;
 
@@ -26,13 +31,28 @@ import org.springframework.util.ClassUtils;
 record Transactions(AbstractPlatformTransactionManager manager) implements TransactionExecutionListener {
     private static final String TEST_CONTEXT = "org.springframework.test.context.transaction.TransactionContext";
     private static final boolean HAS_TESTS = ClassUtils.isPresent(TEST_CONTEXT, Transactions.class.getClassLoader());
-    private static final ThreadLocal<@Nullable Begun> INNERMOST = new ThreadLocal<>();
+    private static final ThreadLocal<List<Begun>> BEGUN = ThreadLocal.withInitial(ArrayList::new); // the innermost is first
 
     /** What Spring does not tell of a thread's transaction. It has ended once its commit or rollback has begun. */
-    private record Begun(AbstractPlatformTransactionManager manager, TransactionExecution execution, boolean byTest, boolean ended,
-            @Nullable Begun outer) {
-        Begun asEnded() {
-            return new Begun(manager, execution, byTest, true, outer);
+    private record Begun(AbstractPlatformTransactionManager manager, TransactionExecution execution, boolean byTest, boolean ended) {
+        Begun endedIf(boolean condition) {
+            return condition ? new Begun(manager, execution, byTest, true) : this;
+        }
+
+        boolean counts() {
+            return !ended && !byTest;
+        }
+
+        /** No listener hears of a suspension, so this asks the manager. */
+        boolean isSuspended() {
+            boolean active = isActualTransactionActive();
+            try {
+                manager.commit(manager.getTransaction(new DefaultTransactionDefinition(PROPAGATION_NEVER)));
+                TransactionSynchronizationManager.setActualTransactionActive(active); // in afterCompletion, that commit resets it
+                return true;
+            } catch (IllegalTransactionStateException e) {
+                return false;
+            }
         }
     }
 
@@ -52,8 +72,9 @@ record Transactions(AbstractPlatformTransactionManager manager) implements Trans
 
     /** Returns whether the call would work in a transaction of the application that commits after it. */
     static boolean joinsOpenOne(MethodInvocation call, ApplicationContext context) {
-        Begun current = current();
-        if (!isActualTransactionActive() || !isSynchronizationActive() || (current != null && (current.ended || current.byTest))) {
+        List<Begun> begun = innermostOfEachManager();
+        boolean innermostIsOpen = isActualTransactionActive() && isSynchronizationActive() && (begun.isEmpty() || begun.get(0).counts());
+        if (!innermostIsOpen && begun.stream().filter(Begun::counts).allMatch(Begun::isSuspended)) {
             return false;
         }
         // Asking the interceptor covers every way to declare a transaction, and only those that take effect.
@@ -64,19 +85,45 @@ record Transactions(AbstractPlatformTransactionManager manager) implements Trans
                 .noneMatch(own -> List.of(PROPAGATION_REQUIRES_NEW, PROPAGATION_NOT_SUPPORTED).contains(own.getPropagationBehavior()));
     }
 
-    /** Suspends a transaction that has ended. The call would join it, and its writes be dropped, or be committed after the release. */
-    static @Nullable Object proceed(MethodInvocation call) throws Throwable {
-        Begun current = current();
-        boolean inAfterCompletion = isActualTransactionActive() && !isSynchronizationActive(); // also if a callback has vetoed the commit
-        if (current == null || !(current.ended || inAfterCompletion)) {
-            return call.proceed();
-        }
-        TransactionStatus suspension = current.manager.getTransaction(new DefaultTransactionDefinition(PROPAGATION_NOT_SUPPORTED));
+    /**
+     * Suspends what the call must not share with its caller. A scope without a transaction, as of {@code SUPPORTS}, keeps the entities
+     * that were read before the lock. A transaction that has ended would drop the call's writes, or commit them after the release.
+     */
+    static @Nullable Object proceed(MethodInvocation call, boolean reentered) throws Throwable {
+        List<Begun> begun = innermostOfEachManager();
+        List<Runnable> resumptions = new ArrayList<>();
         try {
+            if (!reentered && isSynchronizationActive() && !isActualTransactionActive()) {
+                resumptions.add(suspendScope());
+            }
+            for (Begun each : begun) {
+                if (each.ended && begun.get(0).ended) {
+                    TransactionStatus suspension = each.manager.getTransaction(new DefaultTransactionDefinition(PROPAGATION_NOT_SUPPORTED));
+                    resumptions.add(0, () -> each.manager.commit(suspension));
+                }
+            }
             return call.proceed();
         } finally {
-            current.manager.commit(suspension);
+            resumptions.forEach(Runnable::run);
         }
+    }
+
+    /** Returns what resumes the scope. A manager would suspend it only to begin a transaction. */
+    private static Runnable suspendScope() {
+        List<TransactionSynchronization> callbacks = TransactionSynchronizationManager.getSynchronizations();
+        String name = TransactionSynchronizationManager.getCurrentTransactionName();
+        boolean readOnly = TransactionSynchronizationManager.isCurrentTransactionReadOnly();
+        Integer isolation = TransactionSynchronizationManager.getCurrentTransactionIsolationLevel();
+        callbacks.forEach(TransactionSynchronization::suspend);
+        TransactionSynchronizationManager.clear();
+        return () -> {
+            TransactionSynchronizationManager.initSynchronization();
+            TransactionSynchronizationManager.setCurrentTransactionName(name);
+            TransactionSynchronizationManager.setCurrentTransactionReadOnly(readOnly);
+            TransactionSynchronizationManager.setCurrentTransactionIsolationLevel(isolation);
+            callbacks.forEach(TransactionSynchronization::resume);
+            callbacks.forEach(TransactionSynchronizationManager::registerSynchronization);
+        };
     }
 
     @Override
@@ -84,43 +131,41 @@ record Transactions(AbstractPlatformTransactionManager manager) implements Trans
         if (failure == null && execution.isNewTransaction() && isSynchronizationActive()) {
             boolean byTest = HAS_TESTS && StackWalker.getInstance().walk(frames -> frames.anyMatch(
                     frame -> frame.getClassName().equals(TEST_CONTEXT) && frame.getMethodName().equals("startTransaction")));
-            INNERMOST.set(new Begun(manager, execution, byTest, false, current()));
+            begun().add(0, new Begun(manager, execution, byTest, false));
         }
     }
 
     @Override
     public void beforeCommit(TransactionExecution execution) {
-        replace(execution, Begun::asEnded);
+        begun().replaceAll(each -> each.endedIf(each.execution.equals(execution)));
         CurrentLock.throwIfAnyIsLost(); // the manager then rolls back
     }
 
     @Override
     public void beforeRollback(TransactionExecution execution) {
-        replace(execution, Begun::asEnded);
+        begun().replaceAll(each -> each.endedIf(each.execution.equals(execution)));
     }
 
     @Override
     public void afterCommit(TransactionExecution execution, @Nullable Throwable failure) {
-        replace(execution, Begun::outer);
+        begun().removeIf(each -> each.execution.equals(execution));
     }
 
     @Override
     public void afterRollback(TransactionExecution execution, @Nullable Throwable failure) {
-        replace(execution, Begun::outer);
+        begun().removeIf(each -> each.execution.equals(execution));
     }
 
-    private static void replace(TransactionExecution execution, Function<Begun, @Nullable Begun> next) {
-        Begun current = current();
-        if (current != null && current.execution.equals(execution)) {
-            INNERMOST.set(next.apply(current));
-        }
+    /** A manager's other transactions are suspended. */
+    private static List<Begun> innermostOfEachManager() {
+        boolean inAfterCompletion = isActualTransactionActive() && !isSynchronizationActive(); // also if a callback has vetoed the commit
+        Map<Object, Begun> byManager = new LinkedHashMap<>();
+        begun().forEach(each -> byManager.putIfAbsent(each.manager, each.endedIf(inAfterCompletion && byManager.isEmpty())));
+        return List.copyOf(byManager.values());
     }
 
-    private static @Nullable Begun current() {
-        Begun begun = INNERMOST.get();
-        while (begun != null && begun.execution.isCompleted()) { // some failed commits reach no listener
-            begun = begun.outer;
-        }
-        return begun;
+    private static List<Begun> begun() {
+        BEGUN.get().removeIf(each -> each.execution.isCompleted()); // some failed commits reach no listener
+        return BEGUN.get();
     }
 }

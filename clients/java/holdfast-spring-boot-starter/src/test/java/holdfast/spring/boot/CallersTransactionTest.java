@@ -1,6 +1,7 @@
 package holdfast.spring.boot;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.Assertions.fail;
@@ -14,9 +15,11 @@ import java.util.Map;
 import java.util.stream.Stream;
 import javax.sql.DataSource;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.context.ConfigurableApplicationContext;
@@ -46,6 +49,22 @@ class CallersTransactionTest extends ApplicationTestBase {
         @Override
         @HoldfastLock(key = "k")
         @Transactional
+        public void work(Runnable write) {
+            write.run();
+        }
+    }
+
+    static class WithoutTransaction implements Work {
+        @Override
+        @HoldfastLock(key = "k")
+        public void work(Runnable write) {
+            write.run();
+        }
+    }
+
+    static class Supporting extends Joining {
+        @Override
+        @Transactional(propagation = Propagation.SUPPORTS)
         public void work(Runnable write) {
             write.run();
         }
@@ -169,6 +188,7 @@ class CallersTransactionTest extends ApplicationTestBase {
                 } else {
                     var error = assertThrows(IllegalStateException.class, () -> application.getBean(Work.class).work(() -> fail("it has run")));
                     assertTrue(error.getMessage().contains(".work: it is called inside an open transaction"), error.getMessage());
+                    assertTrue(error.getMessage().contains("lock the caller with the same key"), error.getMessage());
                 }
             });
         }
@@ -201,6 +221,106 @@ class CallersTransactionTest extends ApplicationTestBase {
             }
             assertEquals(List.of(1, 2, 3, 4, 5), counts);
         }
+    }
+
+    /** Such a scope keeps one connection, as it keeps one EntityManager with the entities that it has read. */
+    @ParameterizedTest
+    @ValueSource(classes = {WithoutTransaction.class, Supporting.class, Suspending.class, Joining.class})
+    void callersScopeWithoutTransactionIsSuspended(Class<?> type) {
+        try (var application = startWith(type, Database.class)) {
+            for (Propagation propagation : List.of(Propagation.SUPPORTS, Propagation.NOT_SUPPORTED)) {
+                TransactionTemplate scope = new TransactionTemplate(application.getBean(PlatformTransactionManager.class));
+                scope.setPropagationBehavior(propagation.value());
+                scope.setName("caller");
+                scope.setReadOnly(true);
+                scope.setIsolationLevel(TransactionTemplate.ISOLATION_SERIALIZABLE);
+                scope.executeWithoutResult(status -> {
+                    int callers = connection(application);
+                    List<Object> before = scopeState();
+                    assertThrows(ArithmeticException.class, () -> application.getBean(Work.class).work(() -> {
+                        assertNotEquals(callers, connection(application));
+                        throw new ArithmeticException();
+                    }));
+                    assertEquals(before, scopeState());
+                });
+            }
+        }
+    }
+
+    @Test
+    void reentrantCallSharesTheScope() {
+        try (var application = startWith(Supporting.class, Database.class)) {
+            Work work = application.getBean(Work.class);
+            work.work(() -> {
+                int callers = connection(application);
+                work.work(() -> assertEquals(callers, connection(application)));
+            });
+        }
+    }
+
+    /** Each step is a manager with a propagation, and optionally the callback in which the next step runs. */
+    @ParameterizedTest
+    @CsvSource({
+        "refused, usual:REQUIRED other:REQUIRED:afterCommit",
+        "refused, usual:REQUIRED other:REQUIRED:afterCompletion",
+        "refused, usual:REQUIRED other:REQUIRED other:NOT_SUPPORTED",
+        "refused, usual:REQUIRED other:REQUIRED other:REQUIRES_NEW:afterCommit",
+        "refused, other:REQUIRED usual:REQUIRED:afterCommit",
+        "committed, usual:REQUIRED usual:NOT_SUPPORTED",
+        "committed, usual:REQUIRED usual:REQUIRES_NEW:afterCommit",
+        "committed, usual:REQUIRED usual:NOT_SUPPORTED other:REQUIRED:afterCommit",
+        "committed, usual:REQUIRED usual:NOT_SUPPORTED other:REQUIRED:afterCompletion",
+        "committed, usual:REQUIRED:afterCommit other:REQUIRED:afterCommit",
+        "committed, usual:REQUIRED:afterCompletion other:NOT_SUPPORTED"})
+    void transactionOfEachManagerCounts(String expected, String steps) {
+        try (var application = startWith(Joining.class, TwoManagers.class)) {
+            List<String> outcomes = new ArrayList<>();
+            runInside(application, List.of(steps.split(" ")), () -> {
+                try {
+                    outcomes.add(insert(application) == 1 ? "committed" : "uncommitted");
+                } catch (IllegalStateException e) {
+                    outcomes.add(e.getMessage().contains("inside an open transaction") ? "refused" : e.getMessage());
+                }
+            });
+            assertEquals(List.of(expected), outcomes);
+        }
+    }
+
+    private static void runInside(ConfigurableApplicationContext application, List<String> steps, Runnable call) {
+        List<String> step = List.of(steps.get(0).split(":"));
+        Runnable next = steps.size() == 1 ? call : () -> runInside(application, steps.subList(1, steps.size()), call);
+        TransactionTemplate template = new TransactionTemplate(application.getBean(step.get(0), PlatformTransactionManager.class));
+        template.setPropagationBehavior(Propagation.valueOf(step.get(1)).value());
+        template.executeWithoutResult(status -> {
+            if (step.size() == 2) {
+                next.run();
+            }
+            TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+                @Override
+                public void afterCommit() {
+                    if (step.contains("afterCommit")) {
+                        next.run();
+                    }
+                }
+
+                @Override
+                public void afterCompletion(int outcome) {
+                    if (step.contains("afterCompletion")) {
+                        next.run();
+                    }
+                }
+            });
+        });
+    }
+
+    private static int connection(ConfigurableApplicationContext application) {
+        return application.getBean(JdbcTemplate.class).queryForObject("SELECT pg_backend_pid()", Integer.class);
+    }
+
+    private static List<Object> scopeState() {
+        return List.of(TransactionSynchronizationManager.getSynchronizations(), Map.copyOf(TransactionSynchronizationManager.getResourceMap()),
+                TransactionSynchronizationManager.getCurrentTransactionName(), TransactionSynchronizationManager.isCurrentTransactionReadOnly(),
+                TransactionSynchronizationManager.getCurrentTransactionIsolationLevel());
     }
 
     /** Returns how many rows the next holder sees. */

@@ -34,16 +34,16 @@ class KeyReviewTest {
     @CsvSource(delimiter = '|', quoteCharacter = '"', textBlock = """
         orders/#{#a0}/#{#p1.id}                          | orders/7/8
         orders/#{@names.concat('' + #id)}                | orders/n7
-        {orders}/#{#id}                                  | {orders}/7
-        {order}:#{#order.id}                             | {order}:8
+        "#{'{orders}'}/#{#id}"                           | {orders}/7
+        /#{'%s'.formatted(#others.size())}               | /0
+        /#{T(String).join(',', #others)}                 | /
         {#{#id}}:items                                   | {7}:items
         "#orders/#{#order.id}"                           | #orders/8
         "#{'#id'}/#{#id}"                                | #id/7
-        {order}:all/#{#others.toString()}#{#order}       | {order}:all/[]Order[id=8]
+        all/#{#others.toString()}#{#order}               | all/[]Order[id=8]
         /#{T(java.util.Arrays).toString(#numbers)}       | /[1, 2]
-        {notes}:all                                      | {notes}:all
         "#{'{id}'}"                                      | {id}
-        chat/#general/#video/#io/#1/C#/{all}/{}          | chat/#general/#video/#io/#1/C#/{all}/{}
+        chat/#general/#video/#io/#1/C#/{a-b}/{}          | chat/#general/#video/#io/#1/C#/{a-b}/{}
         /#{#root ?: 'a'}#{#this?.x ?: 'b'}#{#root?.x ?: 'c'} | /abc
         /#{#others.?[id > 0].![#this.id + hashCode()].size()} | /0
         /#{#zones[eu]}#{{eu: #id}['eu']}                 | /97
@@ -72,7 +72,14 @@ class KeyReviewTest {
         orders/{orderId}         | write #{#id}
         orders/{0}               | such as #{#id}
         orders/{purchase.id}     | such as #{#id}
-        /#{#note}/{orderId}      | such as #{#id}
+        /#{#note}/{orderId}      | write #{#id}
+        /#{#note}/#itemIds       | such as #{#id}
+        stock/{sku}              | such as #{#id}, or #{'{sku}'} if
+        /#{#id}/{sku}            | such as #{#order}
+        {order}:#{#order.id}     | or #{'{order}'} if
+        /#{'%s'.formatted(#others)}          | acquireAll
+        /#{'a' + 'b'.concat(#others)}        | acquireAll
+        /#{T(String).format('%s', #numbers)} | acquireAll
         {note}/#{#id}            | write #{#note}
         orders/#{id}             | as in orders/#{#id}
         orders/#{ order.id }     | as in orders/#{#id}
@@ -98,8 +105,9 @@ class KeyReviewTest {
         var error = assertThrows(RuntimeException.class, () -> new KeyTemplate("/#{#id}", unnamed).evaluate(ARGUMENTS, (context, name) -> name));
         assertEquals("#id names no parameter; write #p0, or compile with -parameters to use names", error.getMessage());
         List.of("jobs/{id}", "jobs/#id", "jobs/{jobId}", "jobs/#a0").forEach(key -> assertRefused(key, unnamed, "#{#p0}"));
-        List.of("{jobs}/#p01/#{#a0}", "{grid}/#paid").forEach(key -> assertDoesNotThrow(() -> new KeyTemplate(key, unnamed)));
-        assertDoesNotThrow(() -> new KeyTemplate("jobs/{id}", Runnable.class.getMethods()[0]));
+        List.of("jobs/#p01/#{#a0}", "grid/#paid").forEach(key -> assertDoesNotThrow(() -> new KeyTemplate(key, unnamed)));
+        assertDoesNotThrow(() -> new KeyTemplate("jobs/#id", Runnable.class.getMethods()[0]));
+        assertRefused("jobs/{id}", Runnable.class.getMethods()[0], "or #{'{id}'} if");
     }
 
     private static void assertRefused(String template, Method method, String advice) {

@@ -19,7 +19,11 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** The key that a template makes of a call's arguments. */
 class KeyTemplateTest {
-    public record Order(Object id) {}
+    public record Order(Object id) {
+        public String format(List<?> parts) {
+            return id + "/" + parts.size();
+        }
+    }
 
     static class Customer {
         @Override
@@ -80,7 +84,8 @@ class KeyTemplateTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"#note", "'' + #note", "true ? #note : ''"})
+    @ValueSource(strings = {"#note", "'' + #note", "true ? #note : ''", "'%s'.formatted(#note)",
+        "T(String).format('%s%s', '', #note)", "T(String).valueOf(#note)", "'%s'.trim().formatted(#note)"})
     void valueIdentifiesItselfOrFails(String part) {
         String template = "#{" + part + "}";
         for (Object note : List.of(DayOfWeek.MONDAY, UUID.randomUUID(), Path.of("a/b"), new Order(new Order(List.of(7))))) {
@@ -102,6 +107,27 @@ class KeyTemplateTest {
         for (Object id : List.of(bare, new Customer(), new long[1], new Order(bare), List.of(bare), Map.of(1, bare), Optional.of(bare))) {
             assertFails("default toString", "#{" + part + "}", new Order(id), Collections.nCopies(1_000_000, 1));
         }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"'o/'.concat(#note)", "'o/ID'.replace('ID', #note)", "'o/ID'.replaceAll('ID', #note)",
+        "'o/ID'.replaceFirst('ID', #note)"})
+    void collectionIsNotConvertedToAString(String part) {
+        assertEquals("o/7", key("#{" + part + "}", null, Optional.of("7")));
+        assertFails("acquireAll", "#{" + part + "}", null, List.of(1, 2));
+    }
+
+    @Test
+    void collectionMayGoToAMethodThatIsMeantForIt() {
+        assertEquals("7/2", key("#{#order.format(#note)}", new Order(7), List.of(1, 2)));
+        assertEquals("a+b", key("#{T(String).join('+', #note)}", null, List.of("a", "b")));
+        assertEquals("o/a+b", key("#{'o/%s'.formatted(T(String).join('+', #note))}", null, List.of("a", "b")));
+        assertEquals("007", key("#{T(String).format(T(java.util.Locale).ROOT, '%03d', #note)}", null, 7));
+    }
+
+    @Test
+    void adviceForAHashNamesItsCondition() {
+        assertFails("if the class computes hashCode from its value", "#{#note}", null, new Object());
     }
 
     @Test

@@ -35,6 +35,8 @@ import org.springframework.context.annotation.Import;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.transaction.TransactionExecution;
+import org.springframework.transaction.TransactionExecutionListener;
 import org.springframework.transaction.annotation.EnableTransactionManagement;
 import org.springframework.transaction.annotation.Transactional;
 import org.springframework.transaction.support.TransactionTemplate;
@@ -103,6 +105,18 @@ class TransactionTest extends ApplicationTestBase {
             DataSourceTransactionManager manager = new DataSourceTransactionManager(dataSource);
             manager.setTransactionExecutionListeners(List.of());
             return manager;
+        }
+    }
+
+    @Import(Commits.class)
+    static class OwnListener extends Shop {}
+
+    static class Commits implements TransactionExecutionListener {
+        private int count;
+
+        @Override
+        public void afterCommit(TransactionExecution execution, Throwable failure) {
+            count++;
         }
     }
 
@@ -243,6 +257,14 @@ class TransactionTest extends ApplicationTestBase {
             }));
             orders.addItem(1);
             assertEquals(List.of(0, 2), items());
+        }
+    }
+
+    @Test
+    void applicationKeepsItsOwnListener() {
+        try (var application = start(OwnListener.class)) {
+            application.getBean(OrderService.class).addItem(0);
+            assertEquals(1, application.getBean(Commits.class).count);
         }
     }
 

@@ -82,7 +82,7 @@ class WebLibrariesTest extends ApplicationTestBase {
         var results = new SummaryGeneratingListener();
         LauncherFactory.create().execute(LauncherDiscoveryRequestBuilder.request().selectors(selectClass(load("OrderServiceTest"))).build(), results);
         results.getSummary().getFailures().forEach(failure -> fail(failure.getException()));
-        assertEquals(2, results.getSummary().getTestsSucceededCount());
+        assertEquals(3, results.getSummary().getTestsSucceededCount());
     }
 
     private static Class<?> load(String name) {
