@@ -6,9 +6,9 @@ import java.security.PrivateKey;
 import java.security.PublicKey;
 import java.security.Signature;
 import java.security.SignatureException;
+import java.util.Arrays;
 import java.util.Map;
 import java.util.Objects;
-import javax.net.ssl.KeyManager;
 import javax.net.ssl.X509KeyManager;
 import org.springframework.boot.ssl.SslBundle;
 
@@ -20,21 +20,13 @@ final class BundleKeys {
 
     /** Returns false if a key is known not to belong to its certificate. */
     static boolean match(SslBundle bundle) {
-        for (KeyManager manager : bundle.getManagers().getKeyManagers()) {
-            if (manager instanceof X509KeyManager keys && !SIGNATURES.entrySet().stream().allMatch(e -> match(keys, e.getKey(), e.getValue()))) {
-                return false;
-            }
-        }
-        return true;
+        return Arrays.stream(bundle.getManagers().getKeyManagers()).filter(X509KeyManager.class::isInstance).map(X509KeyManager.class::cast)
+                .allMatch(keys -> SIGNATURES.entrySet().stream().allMatch(each -> match(keys, each.getKey(), each.getValue())));
     }
 
     private static boolean match(X509KeyManager keys, String keyType, String algorithm) {
-        for (String alias : Objects.requireNonNullElse(keys.getClientAliases(keyType, null), new String[0])) {
-            if (!arePair(keys.getPrivateKey(alias), keys.getCertificateChain(alias)[0].getPublicKey(), algorithm)) {
-                return false;
-            }
-        }
-        return true;
+        return Arrays.stream(Objects.requireNonNullElse(keys.getClientAliases(keyType, null), new String[0]))
+                .allMatch(alias -> arePair(keys.getPrivateKey(alias), keys.getCertificateChain(alias)[0].getPublicKey(), algorithm));
     }
 
     private static boolean arePair(PrivateKey key, PublicKey publicKey, String algorithm) {

@@ -27,7 +27,9 @@ final class ClientSettings {
         if (StringUtils.hasLength(properties.authToken()) && StringUtils.hasLength(properties.authTokenFile())) {
             throw new IllegalArgumentException("holdfast.auth-token and holdfast.auth-token-file: both are set; unset one");
         }
-        HoldfastBuilder builder = Holdfast.builder().fromEnv(variables(environment));
+        Map<String, String> variables = new HashMap<>();
+        environment.getSystemEnvironment().forEach((name, value) -> variables.put(name, value.toString()));
+        HoldfastBuilder builder = Holdfast.builder().fromEnv(variables);
         builder.settingNames("holdfast.addresses", "holdfast.ssl.enabled");
         apply("addresses", properties.addresses(), builder::addresses);
         apply("auth-token", properties.authToken(), token -> builder.authToken(token.strip()));
@@ -45,12 +47,6 @@ final class ClientSettings {
             apply("ssl.bundle", ssl.bundle(), name -> builder.tlsContextSupplier(follow(bundles.getObject(), name)));
         }
         return builder;
-    }
-
-    private static Map<String, String> variables(ConfigurableEnvironment environment) {
-        Map<String, String> variables = new HashMap<>();
-        environment.getSystemEnvironment().forEach((name, value) -> variables.put(name, value.toString()));
-        return variables;
     }
 
     /** Applies a property that is set, and names it in an error. */

@@ -7,11 +7,8 @@ import java.util.Map;
 import java.util.function.BiFunction;
 
 /** Describes the client's health without blocking, for either of Spring Boot's health APIs. */
-final class HealthCheck {
-    private final Holdfast holdfast;
-
-    HealthCheck(Holdfast holdfast) {
-        this.holdfast = holdfast;
+record HealthCheck(Holdfast holdfast) {
+    HealthCheck {
         holdfast.status(); // from now on, an idle client follows a failover
     }
 

@@ -1,7 +1,9 @@
 package holdfast.spring.boot;
 
 import holdfast.Event;
+import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.Timer;
 import java.util.function.Consumer;
 
 /**
@@ -13,7 +15,24 @@ public final class HoldfastMetrics {
 
     /** Registers the meters. */
     public HoldfastMetrics(MeterRegistry registry) {
-        meters = new Meters(registry);
+        Timer acquired = waits("acquired").register(registry);
+        Timer notAcquired = waits("not_acquired").register(registry);
+        Timer holds = Timer.builder("holdfast.lock.hold").description("Time from a grant to its release or loss").register(registry);
+        Counter losses = Counter.builder("holdfast.lock.losses").description("Locks that were lost while held").register(registry);
+        Counter failedReleases = Counter.builder("holdfast.lock.release.failures").description("Releases that failed").register(registry);
+        meters = event -> {
+            switch (event.kind()) {
+                case ACQUIRED -> acquired.record(event.duration());
+                case NOT_ACQUIRED -> notAcquired.record(event.duration());
+                case RELEASED -> holds.record(event.duration());
+                case LOST -> {
+                    holds.record(event.duration());
+                    losses.increment();
+                }
+                case RELEASE_FAILED -> failedReleases.increment();
+                default -> { }
+            }
+        };
     }
 
     HoldfastMetrics(EventBuffer buffer) {
@@ -23,5 +42,9 @@ public final class HoldfastMetrics {
     /** Updates the meters. */
     public void record(Event event) {
         meters.accept(event);
+    }
+
+    private static Timer.Builder waits(String outcome) {
+        return Timer.builder("holdfast.lock.wait").description("Time that an acquire took").tag("outcome", outcome);
     }
 }

@@ -9,16 +9,10 @@ import org.springframework.context.ApplicationContext;
 import org.springframework.context.ConfigurableApplicationContext;
 
 /** Warns of the client's properties in an application that builds its own client. */
-final class IgnoredProperties implements SmartInitializingSingleton {
+record IgnoredProperties(ConfigurableApplicationContext context) implements SmartInitializingSingleton {
     /** Not {@code key-prefix}, which applies to the adapters of any client. */
     private static final List<String> OF_THE_CLIENT = List.of("addresses", "auth-token", "auth-token-file", "owner", "reconnect", "release-retry",
             "ping-interval", "ping-timeout", "patient", "configured-addresses-only", "ssl.enabled", "ssl.bundle", "ssl.server-name");
-
-    private final ConfigurableApplicationContext context;
-
-    IgnoredProperties(ConfigurableApplicationContext context) {
-        this.context = context;
-    }
 
     @Override
     public void afterSingletonsInstantiated() {

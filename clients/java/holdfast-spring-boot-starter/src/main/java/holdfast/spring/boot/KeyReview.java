@@ -9,7 +9,6 @@ import java.util.Set;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
-import java.util.stream.IntStream;
 import org.springframework.expression.spel.SpelNode;
 import org.springframework.expression.spel.ast.CompoundExpression;
 import org.springframework.expression.spel.ast.MethodReference;
@@ -87,9 +86,9 @@ final class KeyReview {
         String word = text.group(braced ? "braced" : "word");
         String path = text.group(braced ? "bracedPath" : "path");
         Integer position = parameters.resembling(word);
-        List<String> unused = IntStream.range(0, parameters.count()).filter(i -> !used.contains(i)).mapToObj(parameters::name).toList();
+        List<String> unused = parameters.names().stream().filter(name -> !used.contains(parameters.position(name))).toList();
         boolean lacking = position != null ? !used.contains(position) : !unused.isEmpty() && ID.matcher(word + path).matches();
-        String spelling = position != null ? "#{#" + parameters.name(position) + path + "}"
+        String spelling = position != null ? "#{#" + parameters.names().get(position) + path + "}"
                 : "an expression such as #{#" + (unused.isEmpty() ? "id" : unused.get(0)) + "}";
         Assert.isTrue(!braced && !lacking && parameters.position(word) == null, text.group() + " is plain text, so calls with different "
                 + "arguments would lock the same key; write " + spelling + ", or #{'" + text.group() + "'} if that text is meant");

@@ -52,9 +52,7 @@ final class KeyTemplate {
             @Override
             public @Nullable Object lookupVariable(String name) {
                 Integer position = parameters.position(name);
-                if (position == null) {
-                    throw new IllegalArgumentException(parameters.unknown("#" + name));
-                }
+                Assert.notNull(position, () -> parameters.unknown("#" + name));
                 return arguments[position];
             }
         };

@@ -54,7 +54,8 @@ final class LateClose implements MergedBeanDefinitionPostProcessor, DestructionA
     static void install(ConfigurableApplicationContext context, ConfigurableListableBeanFactory beans) {
         if (beans instanceof DefaultSingletonBeanRegistry registry) {
             LateClose lateClose = new LateClose(context);
-            registry.registerDisposableBean(LateClose.class.getName(), lateClose::closePostponed); // the oldest is destroyed last
+            // The oldest disposable bean is destroyed last.
+            registry.registerDisposableBean(LateClose.class.getName(), () -> lateClose.postponed.forEach(Holdfast::close));
             beans.addBeanPostProcessor(lateClose);
             context.addApplicationListener(lateClose);
         }
@@ -105,9 +106,5 @@ final class LateClose implements MergedBeanDefinitionPostProcessor, DestructionA
             limit = limit.plus(Binder.get(environment).bind(period, Duration.class).orElse(Duration.ZERO));
         }
         return limit;
-    }
-
-    private void closePostponed() {
-        postponed.forEach(Holdfast::close);
     }
 }

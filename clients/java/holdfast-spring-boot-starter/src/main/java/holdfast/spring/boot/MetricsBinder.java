@@ -82,7 +82,7 @@ final class MetricsBinder implements MeterBinder, ApplicationListener<ContextRef
     private Consumer<Event> registerMeters() {
         MeterRegistry primary = context.getBeanProvider(MeterRegistry.class).getIfUnique(() -> Metrics.globalRegistry);
         List<MeterRegistry> registries = bound.isEmpty() ? List.of(primary) : bound;
-        List<Meters> meters = registries.stream().map(Meters::new).toList();
-        return event -> meters.forEach(each -> each.accept(event));
+        List<HoldfastMetrics> meters = registries.stream().map(HoldfastMetrics::new).toList();
+        return event -> meters.forEach(each -> each.record(event));
     }
 }

@@ -31,16 +31,12 @@ final class Parameters {
         }
     }
 
-    int count() {
-        return names.size();
-    }
-
     @Nullable Integer position(String variable) {
         return positions.get(variable);
     }
 
-    String name(int position) {
-        return names.get(position);
+    List<String> names() {
+        return names;
     }
 
     Class<?> type(int position) {

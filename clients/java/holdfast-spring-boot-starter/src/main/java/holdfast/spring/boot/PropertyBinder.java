@@ -1,9 +1,9 @@
 package holdfast.spring.boot;
 
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.stream.StreamSupport;
 import org.springframework.boot.context.properties.bind.BindException;
 import org.springframework.boot.context.properties.bind.BindHandler;
 import org.springframework.boot.context.properties.bind.Bindable;
@@ -60,11 +60,8 @@ final class PropertyBinder {
 
     private static List<ConfigurationPropertySource> withoutFallbacks(ConfigurableEnvironment environment) {
         Set<String> variables = environment.getSystemEnvironment().keySet();
-        List<ConfigurationPropertySource> sources = new ArrayList<>();
-        for (ConfigurationPropertySource source : ConfigurationPropertySources.get(environment)) {
-            sources.add(isVariables(source) ? source.filter(name -> !name.equals(ROOT) && !isFallback(name, variables)) : source);
-        }
-        return sources;
+        return StreamSupport.stream(ConfigurationPropertySources.get(environment).spliterator(), false)
+                .map(source -> isVariables(source) ? source.filter(name -> !name.equals(ROOT) && !isFallback(name, variables)) : source).toList();
     }
 
     private static boolean isFallback(ConfigurationPropertyName name, Set<String> variables) {
