@@ -6,8 +6,10 @@ import static holdfast.Time.SECOND;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 
 /** Looks for the active node, once for all calls: it probes the nodes that are connected, and dials those that are not. */
@@ -20,9 +22,12 @@ final class Discovery {
 
     private record Member(String name, Address address, Expectation expectation) {}
 
+    private record Redial(String target, long due) {}
+
     private final Core core;
     private final Pool pool;
     private final Set<Connection> probed = new HashSet<>(); // whose probe is pending
+    private final Map<Address, Redial> redials = new HashMap<>(); // of the standbys that have redirected since a node last served
     private List<Member> members = List.of();
     private boolean searching;
     private boolean unreachedTarget; // since the last dials, a redirect has named a node that is not connected
@@ -84,6 +89,30 @@ final class Discovery {
         if (address != null && !configured) {
             dial(address, Expectation.redirectedFrom(from.cluster));
         }
+        if (!redirect.node.isEmpty()) {
+            redialStandby(from, redirect.node);
+        }
+    }
+
+    /**
+     * Dials a standby again whose target stays out of reach, because it can forward only a new connection. A target that has been
+     * at a configured address is more likely down, so then the client waits out a failover before it adds load to the standby.
+     */
+    private void redialStandby(Connection standby, String target) {
+        long now = core.loop.running();
+        Redial redial = redials.get(standby.address);
+        if (redial == null || !redial.target.equals(target)) {
+            long delay = isConfigured(target) ? core.config.reconnect() : Pool.REDIAL;
+            redials.put(standby.address, new Redial(target, now + delay));
+        } else if (now >= redial.due) {
+            redials.put(standby.address, new Redial(target, now + Math.max(core.config.reconnect(), Pool.REDIAL)));
+            dial(standby.address, standby.expectation);
+        }
+    }
+
+    /** A node serves, so a later redirect begins a new outage. */
+    void onActive() {
+        redials.clear();
     }
 
     /** Runs the steps that are due, if the pool needs an active node. Returns the time until the next. */
@@ -163,7 +192,12 @@ final class Discovery {
         if (members.isEmpty()) {
             return !pool.hasRoute() && (unreachedTarget || now >= nextScouts);
         }
-        return !members.stream().allMatch(member -> pool.endpoints.stream().anyMatch(endpoint -> endpoint.node.equals(member.name)));
+        return !members.stream().allMatch(member -> isConfigured(member.name));
+    }
+
+    /** Whether a configured address last led to the node. */
+    private boolean isConfigured(String node) {
+        return pool.endpoints.stream().anyMatch(endpoint -> endpoint.node.equals(node));
     }
 
     /** Connects to the configured addresses again, which may then lead to another node. */

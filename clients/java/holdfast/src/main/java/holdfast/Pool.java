@@ -209,6 +209,7 @@ final class Pool {
     /** The reply to {@code request} has shown that its node is active. */
     void onActive(Request request) {
         serving.add(request.connection());
+        discovery.onActive();
         probeOthersTo(request.connection().welcome);
         if (proof == null || loop.running() - proofAt >= WAKE_UP) {
             closeReplaced();

@@ -10,6 +10,7 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.nio.ByteBuffer;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
@@ -26,6 +27,7 @@ final class ScriptedNode implements AutoCloseable {
     final AtomicInteger ended = new AtomicInteger();
     final AtomicInteger hellos = new AtomicInteger();
     final AtomicInteger ignored = new AtomicInteger();
+    final AtomicInteger redirects = new AtomicInteger();
     final AtomicInteger releases = new AtomicInteger();
     final BlockingQueue<Callable<Void>> withheld = new LinkedBlockingQueue<>(); // each sends a grant or a welcome
     final BlockingQueue<String> refusals = new LinkedBlockingQueue<>(); // each is the message of an acquire that is not allowed
@@ -40,6 +42,7 @@ final class ScriptedNode implements AutoCloseable {
     volatile boolean ignoresExtensions;
     volatile String cluster;
     volatile String redirect; // null if it is active, and otherwise the address of n2, or empty
+    volatile ScriptedNode forwardsTo; // the node that responds on the connections that it accepts from now on, or null
     volatile SSLContext tls;
 
     private final ServerSocket listener;
@@ -84,6 +87,8 @@ final class ScriptedNode implements AutoCloseable {
 
     private Void serve(Socket plain) throws IOException {
         SSLContext context = tls;
+        ScriptedNode responder = Objects.requireNonNullElse(forwardsTo, this);
+        responder.sockets.add(plain);
         try (Socket socket = context == null ? plain : context.getSocketFactory().createSocket(plain, null, true)) {
             DataInputStream in = new DataInputStream(socket.getInputStream());
             for (int length = in.readInt(); length < 4096 && !listener.isClosed(); length = in.readInt()) { // a TLS record is longer
@@ -96,11 +101,12 @@ final class ScriptedNode implements AutoCloseable {
                 if (op == 'E') {
                     extensionMillis = body.getInt(Long.BYTES); // after the token
                 }
-                respond(socket, op, id, key);
+                responder.respond(socket, op, id, key);
             }
             return null;
         } finally {
             sockets.remove(plain);
+            responder.sockets.remove(plain);
             ended.incrementAndGet();
         }
     }
@@ -116,6 +122,7 @@ final class ScriptedNode implements AutoCloseable {
             hellos.incrementAndGet();
             welcome(socket, id, target == null);
         } else if (op != 'P' && target != null) {
+            redirects.incrementAndGet();
             send(socket, op + "M", id, key, target, target.isEmpty() ? "" : "n2");
         } else if (op == 'A' && !refusals.isEmpty()) {
             send(socket, "AX", id, key, (short) Reply.FORBIDDEN, refusals.remove());
