@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"log/slog"
 	"net/http"
 	"os"
 	"strings"
@@ -70,7 +71,7 @@ func main() {
 }
 
 func newClient() *client.Client {
-	c, err := client.NewFromEnv()
+	c, err := client.NewFromEnv(client.WithLogger(slog.New(slog.DiscardHandler))) // the report has the losses
 	if err != nil {
 		log.Fatal(err)
 	}
