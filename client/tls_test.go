@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"slices"
 	"strings"
@@ -206,8 +207,11 @@ func TestRedirectFromLoopbackSendsNoTokenInClearText(t *testing.T) {
 	}
 }
 
-// A redirect lasts only as long as the roles do, so it is no refusal.
+// A redirect lasts only as long as the roles do, so it is no refusal, but the default log names it.
 func TestClientOutlastsARedirectToClearText(t *testing.T) {
+	var logged strings.Builder
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(slog.New(slog.NewTextHandler(&logged, nil)))
 	inBubble(t, 2, func(h *harness) {
 		h.net.Add("localhost:7620", h.nodes[1])
 		var err error
@@ -219,4 +223,7 @@ func TestClientOutlastsARedirectToClearText(t *testing.T) {
 		h.switchOver(0, 1)
 		h.checkErr((<-waiting).err)
 	})
+	if n := strings.Count(logged.String(), "pass client.WithoutTLS()"); n != 1 {
+		t.Errorf("logged %d times: %s", n, &logged)
+	}
 }
