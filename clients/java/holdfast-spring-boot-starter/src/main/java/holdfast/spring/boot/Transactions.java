@@ -87,13 +87,14 @@ record Transactions(AbstractPlatformTransactionManager manager) implements Trans
 
     /**
      * Suspends what the call must not share with its caller. A scope without a transaction, as of {@code SUPPORTS}, keeps the entities
-     * that were read before the lock. A transaction that has ended would drop the call's writes, or commit them after the release.
+     * that were read before the lock, unless it has only connections. An ended transaction would drop the writes, or commit them too late.
      */
     static @Nullable Object proceed(MethodInvocation call, boolean reentered) throws Throwable {
         List<Begun> begun = innermostOfEachManager();
         List<Runnable> resumptions = new ArrayList<>();
         try {
-            if (!reentered && isSynchronizationActive() && !isActualTransactionActive()) {
+            if (!reentered && isSynchronizationActive() && !isActualTransactionActive()
+                    && !TransactionSynchronizationManager.getResourceMap().keySet().stream().allMatch(javax.sql.DataSource.class::isInstance)) {
                 resumptions.add(suspendScope());
             }
             for (Begun each : begun) {

@@ -223,7 +223,7 @@ class CallersTransactionTest extends ApplicationTestBase {
         }
     }
 
-    /** Such a scope keeps one connection, as it keeps one EntityManager with the entities that it has read. */
+    /** Such a scope keeps one connection, as it keeps one EntityManager, for which another bound resource stands here. */
     @ParameterizedTest
     @ValueSource(classes = {WithoutTransaction.class, Supporting.class, Suspending.class, Joining.class})
     void callersScopeWithoutTransactionIsSuspended(Class<?> type) {
@@ -236,14 +236,29 @@ class CallersTransactionTest extends ApplicationTestBase {
                 scope.setIsolationLevel(TransactionTemplate.ISOLATION_SERIALIZABLE);
                 scope.executeWithoutResult(status -> {
                     int callers = connection(application);
+                    TransactionSynchronizationManager.bindResource(this, "a session");
                     List<Object> before = scopeState();
                     assertThrows(ArithmeticException.class, () -> application.getBean(Work.class).work(() -> {
                         assertNotEquals(callers, connection(application));
                         throw new ArithmeticException();
                     }));
                     assertEquals(before, scopeState());
+                    TransactionSynchronizationManager.unbindResource(this);
                 });
             }
+        }
+    }
+
+    /** A connection caches nothing, and a holder that gave up its own could starve behind the waiters. */
+    @Test
+    void scopeWithOnlyAConnectionIsShared() {
+        try (var application = startWith(WithoutTransaction.class, Database.class)) {
+            TransactionTemplate scope = new TransactionTemplate(application.getBean(PlatformTransactionManager.class));
+            scope.setPropagationBehavior(Propagation.SUPPORTS.value());
+            scope.executeWithoutResult(status -> {
+                int callers = connection(application);
+                application.getBean(Work.class).work(() -> assertEquals(callers, connection(application)));
+            });
         }
     }
 
@@ -253,7 +268,9 @@ class CallersTransactionTest extends ApplicationTestBase {
             Work work = application.getBean(Work.class);
             work.work(() -> {
                 int callers = connection(application);
+                TransactionSynchronizationManager.bindResource(this, "a session");
                 work.work(() -> assertEquals(callers, connection(application)));
+                TransactionSynchronizationManager.unbindResource(this);
             });
         }
     }
