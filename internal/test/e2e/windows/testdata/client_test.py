@@ -21,7 +21,7 @@ class WindowsTest(unittest.TestCase):
         signal.signal(signal.SIGINT, signal.default_int_handler)
         with holdfast.Client(ADDRESSES) as holder, holdfast.Client(ADDRESSES) as waiter:
             with holder.lock("k", lease=600, on_contended=press_ctrl_c), self.assertRaises(KeyboardInterrupt):
-                waiter.lock("k", lease=600).acquire()
+                waiter.lock("k", lease=600).acquire(wait=600)
             with holder.lock("k", wait=10) as lock:  # the waiter has left the queue
                 self.assertTrue(lock.held)
 
