@@ -82,8 +82,8 @@ func TestReadFile(t *testing.T) {
 	}
 	good := entryLine("a", `"lock"`, "", "s")
 	for text, want := range map[string]string{
-		good + strings.Repeat(" ", maxFileBytes-len(good)):   "1 <nil>",
-		good + strings.Repeat(" ", maxFileBytes-len(good)+1): "0 " + path + " is not a file of at most 4194304 bytes",
+		good + strings.Repeat(" ", MaxFileBytes-len(good)):   "1 <nil>",
+		good + strings.Repeat(" ", MaxFileBytes-len(good)+1): "0 " + path + " is not a file of at most 4194304 bytes",
 		good + good: "0 " + path + ", line 2: duplicate of the token on line 1",
 	} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
