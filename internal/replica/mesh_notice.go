@@ -1,10 +1,12 @@
 package replica
 
+import "holdfast/internal/base/membership"
+
 // Notice is what a node tells its peers only so that they can show it to operators. No election or
 // replication depends on it.
 type Notice struct {
-	JournalFailing bool         // its journal cannot be written, whether or not replies wait for it
-	Auth           []AuthDigest // one for each of its cluster secrets
+	membership.Report
+	Auth []AuthDigest // one for each of its cluster secrets
 }
 
 // AuthDigest summarizes which clients a node admits. It is keyed with a cluster secret, so only

@@ -3,6 +3,8 @@ package replica
 import (
 	"slices"
 	"testing"
+
+	"holdfast/internal/base/membership"
 )
 
 func TestAuthDigestsAreComparedUnderACommonSecret(t *testing.T) {
@@ -29,8 +31,8 @@ func TestAuthDigestsAreComparedUnderACommonSecret(t *testing.T) {
 
 func TestAPeersReportEndsWithIt(t *testing.T) {
 	p := newHarness(t, 0, nil)
-	link := p.addPeer(1, Heartbeat{Role: Joining, Active: Nobody, AlivePeers: 1 << 0, Notice: Notice{JournalFailing: true}})
-	if s := p.machine.Status().Peers[0]; !s.JournalFailing || !slices.Equal(s.CutOff, []Rank{2}) {
+	link := p.addPeer(1, Heartbeat{Role: Joining, Active: Nobody, AlivePeers: 1 << 0, Notice: Notice{Report: membership.Report{JournalFailing: true}}})
+	if s := p.machine.Status().Peers[0]; !s.JournalFailing || !slices.Equal(s.CutOff, p.machine.cfg.Names[2:3]) {
 		t.Errorf("while it runs: %+v", s)
 	}
 	p.silent[link] = true

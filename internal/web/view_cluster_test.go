@@ -33,16 +33,16 @@ func TestClusterView(t *testing.T) {
 		openAPIContract.Handler(t, s.Handler()).ServeHTTP(rec, r)
 		return rec.Body.String()
 	}
-	const want = `{"active":{"name":"n0","addresses":{"native":"n0:7620","http":["http://n0:7621"]}},"take_back_off":true,"trouble":null,"nodes":[` +
-		`{"rank":0,"name":"n0","self":false,"alive":true,"role":"active","addresses":{"native":"n0:7620","http":["http://n0:7621"]},` +
-		`"epoch":8,"seq":7,"synced":true,"behind":0,"lag":0,"since":"2026-01-01T00:00:00Z","reason":"the only one alive","refused":null},` +
-		`{"rank":1,"name":"n1","self":true,"alive":true,"role":"standby","addresses":{"native":"","http":[]},` +
-		`"epoch":8,"seq":5,"synced":false,"behind":2,"lag":1.5,"since":null,"reason":"","refused":null,"version":"v0.2.0","disk":"slow"},` +
-		`{"rank":2,"name":"n2","self":false,"alive":false,"role":null,"addresses":{"native":"","http":[]},` +
-		`"epoch":0,"seq":0,"synced":false,"behind":0,"lag":0,"since":null,"reason":"","refused":null},` +
-		`{"rank":3,"name":"n3","self":false,"alive":false,"role":null,"addresses":{"native":"","http":[]},` +
-		`"epoch":0,"seq":0,"synced":false,"behind":0,"lag":0,"since":null,"reason":"","refused":"the clocks are two hours apart"}],` +
-		`"cluster_version":{"in_force":4,"latest":4,"held_back_by":[]}}` + "\n"
+	const want = `{"active":{"name":"n0","addresses":{"native":"n0:7620","http":["http://n0:7621"]}},"take_back_off":true,` +
+		`"cluster_version":{"in_force":4,"latest":4,"held_back_by":[]},"trouble":null,"nodes":[` +
+		`{"rank":0,"name":"n0","self":false,"alive":true,"addresses":{"native":"n0:7620","http":["http://n0:7621"]},` +
+		`"epoch":8,"seq":7,"synced":true,"behind":0,"lag":0,"since":"2026-01-01T00:00:00Z","reason":"the only one alive","role":"active","refused":null},` +
+		`{"rank":1,"name":"n1","self":true,"alive":true,"addresses":{"native":"","http":[]},` +
+		`"epoch":8,"seq":5,"synced":false,"behind":2,"lag":1.5,"since":null,"reason":"","version":"v0.2.0","disk":"slow","role":"standby","refused":null},` +
+		`{"rank":2,"name":"n2","self":false,"alive":false,"addresses":{"native":"","http":[]},` +
+		`"epoch":0,"seq":0,"synced":false,"behind":0,"lag":0,"since":null,"reason":"","role":null,"refused":null},` +
+		`{"rank":3,"name":"n3","self":false,"alive":false,"addresses":{"native":"","http":[]},` +
+		`"epoch":0,"seq":0,"synced":false,"behind":0,"lag":0,"since":null,"reason":"","role":null,"refused":"the clocks are two hours apart"}]}` + "\n"
 	if got := send("application/json"); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}

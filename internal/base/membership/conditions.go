@@ -23,9 +23,16 @@ type Condition struct {
 	Warning bool   // it fails no check, because it may be intended or misjudged, but operators are told
 	Advice  string // what the operator should do
 
+	Quiet bool // status lists no problem for it, though the health line may state it
+
+	Metric, Help string // the gauge that is 1 while the node itself has it; empty if there is none
+
 	// describe returns what follows the node's name in a sentence, or "" if the condition does not hold.
 	describe func(*Cluster, Node) string
 	plural   string // replaces that for several nodes, if set
+
+	// implied reports whether the health line has the cause already. By default it has for a node that is down.
+	implied func(Node, State) bool
 }
 
 // Conditions lists everything that can be wrong with a node. The first that holds is the best
@@ -42,7 +49,7 @@ var (
 		describe: func(_ *Cluster, n Node) string { return when(!n.Alive, "is down") },
 	}
 	Refused = &Condition{
-		Name: "refused", Fails: Takeover | Healthy,
+		Name: "refused", Fails: Takeover | Healthy, implied: always,
 		Advice:   "fix or stop it first",
 		describe: func(_ *Cluster, n Node) string { return when(n.Refused, "is refused by another node") },
 	}
@@ -59,7 +66,7 @@ var (
 		describe: func(_ *Cluster, n Node) string { return when(n.Stopping, "is stopping") },
 	}
 	NoQuorum = &Condition{
-		Name: "no quorum", Fails: Serving | Ready | Takeover | Healthy,
+		Name: "no quorum", Fails: Serving | Ready | Takeover | Healthy, implied: always, Quiet: true,
 		Advice: "start the missing voters, or repair the network",
 		describe: func(c *Cluster, n Node) string {
 			return when(n.Name == c.Observer && c.lacksQuorum(), "has no quorum")
@@ -71,9 +78,10 @@ var (
 		describe: func(_ *Cluster, n Node) string {
 			return when(!n.Active && n.Trouble != "", "does not serve while "+n.Trouble)
 		},
+		implied: func(n Node, s State) bool { return !n.Alive || s == NoService },
 	}
 	BesideRefused = &Condition{
-		Name: "beside a refused node", Fails: Healthy,
+		Name: "beside a refused node", Fails: Healthy, implied: always,
 		Advice: "give all nodes the same settings",
 		describe: func(_ *Cluster, n Node) string {
 			return when(n.Active && n.Trouble != "", "is active, but "+n.Trouble)
@@ -82,7 +90,7 @@ var (
 	// InMinority keeps a misconfigured node unready even if it has become active, so that a bad
 	// rollout stops.
 	InMinority = &Condition{
-		Name: "in the minority", Fails: Ready | Healthy,
+		Name: "in the minority", Fails: Ready | Healthy, implied: always, Quiet: true,
 		Advice: "check its own settings first",
 		describe: func(c *Cluster, n Node) string {
 			// In Raft mode, most refusals are no Trouble, because they cause no split brain.
@@ -97,10 +105,12 @@ var (
 		Advice:   "free space or repair the disk; the node's log has the error",
 		describe: func(_ *Cluster, n Node) string { return when(n.JournalFailing, "can't write its journal") },
 		plural:   "can't write their journals",
+		implied:  func(n Node, _ State) bool { return !n.Active && n.Trouble != "" }, // which quotes the error
+		Metric:   "journal_failing", Help: "1 while the journal cannot be written or a write is stalled, else 0.",
 	}
-	// SlowDisk fails Takeover because every response would wait for that disk.
+	// SlowDisk fails Takeover because every response would wait for that disk. It often recovers by itself.
 	SlowDisk = &Condition{
-		Name: "slow disk", Fails: Takeover | Healthy,
+		Name: "slow disk", Fails: Takeover | Healthy, Quiet: true,
 		Advice:   "use a faster disk if it lasts",
 		describe: func(_ *Cluster, n Node) string { return when(n.SlowDisk, "has a slow disk") },
 		plural:   "have slow disks",
@@ -112,11 +122,13 @@ var (
 			status := c.StatusOf(n.Name)
 			return when(status == Learner, "is a learner") + when(status == NonMember, "is not a member")
 		},
+		implied: func(n Node, s State) bool { return !n.Alive || s == NoService || n.Trouble != "" || !n.InSync },
 	}
 	OutOfSync = &Condition{
 		Name: "out of sync", Fails: Ready | Takeover | Healthy,
 		Advice:   "wait, and read its log if it lasts",
 		describe: func(_ *Cluster, n Node) string { return when(!n.InSync, "is not in sync") },
+		implied:  func(n Node, s State) bool { return !n.Alive || s == NoService || n.Active || n.Trouble != "" },
 	}
 	// CutOff does not fail Takeover, because that depends on which node stops: see CheckStop.
 	CutOff = &Condition{
@@ -133,6 +145,7 @@ var (
 		describe: func(_ *Cluster, n Node) string {
 			return withNames("uses a cluster secret that is retired on %s", n.SecretRetiredOn)
 		},
+		implied: func(Node, State) bool { return false }, // it may be why the node is not Alive
 	}
 	// AuthDiffers is a warning because every rotation passes through it.
 	AuthDiffers = &Condition{
@@ -141,6 +154,7 @@ var (
 		describe: func(_ *Cluster, n Node) string {
 			return withNames("its auth tokens or access settings differ from those of %s", n.AuthDiffersFrom)
 		},
+		Metric: "auth_differs", Help: "1 while a peer is known to have other auth tokens or access settings, else 0.",
 	}
 	// NativePortClosed is a warning because the cause may be the observer's own network.
 	NativePortClosed = &Condition{
@@ -165,6 +179,8 @@ var (
 		describe: func(_ *Cluster, n Node) string { return n.CertificateWarning },
 	}
 )
+
+func always(Node, State) bool { return true }
 
 // when returns text if holds is set, and otherwise "".
 func when(holds bool, text string) string {

@@ -20,6 +20,14 @@ func (f Finding) String() string {
 	return f.Node.Name + " " + f.Text
 }
 
+// isImplied reports whether the health line has f or its cause already.
+func (f Finding) isImplied(state State) bool {
+	if f.implied == nil {
+		return !f.Node.Alive
+	}
+	return f.implied(f.Node, state)
+}
+
 // findings returns the conditions that hold for n, in the order of Conditions.
 func (c *Cluster) findings(n Node) (all []Finding) {
 	for _, condition := range Conditions {

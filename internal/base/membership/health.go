@@ -89,27 +89,6 @@ func (c *Cluster) describeCondition(condition *Condition, h *Health) (facts []st
 	return facts
 }
 
-// isImplied reports whether the line has f or its cause already, from serviceHealth, absentNodes or
-// another condition.
-func (f Finding) isImplied(state State) bool {
-	n := f.Node
-	switch f.Condition {
-	case Refused, NoQuorum, BesideRefused, InMinority:
-		return true
-	case RetiredSecret: // it may be why the node is not Alive
-		return false
-	case Ineligible:
-		return !n.Alive || state == NoService
-	case JournalFailing:
-		return !n.Active && n.Trouble != "" // which quotes the error
-	case OutOfSync:
-		return !n.Alive || state == NoService || n.Active || n.Trouble != ""
-	case NotVoter:
-		return !n.Alive || state == NoService || n.Trouble != "" || !n.InSync
-	}
-	return !n.Alive
-}
-
 // serviceHealth reports whether exactly one node grants locks, with at most one fact. If so, the
 // state is Degraded, which applies only if there are any facts.
 func (c *Cluster) serviceHealth() Health {

@@ -19,18 +19,18 @@ type Cluster struct {
 
 // Node is an entry of the peer list.
 type Node struct {
-	Name           string
-	Alive          bool
-	Running        bool // it responds or some node reaches it, even if it is not Alive for the active node
-	Silent         bool // the CLI has asked it, and got no response
-	Stopping       bool
-	Stopped        bool // it is not Alive, and had announced a graceful shutdown
-	Active         bool
-	InSync         bool
-	SlowDisk       bool
-	JournalFailing bool
-	Refused        bool   // it and the observer refuse each other
-	Trouble        string // its own report; completes "it is active, but" or "it does not serve while"
+	Report
+	Name     string
+	Alive    bool
+	Running  bool // it responds or some node reaches it, even if it is not Alive for the active node
+	Silent   bool // the CLI has asked it, and got no response
+	Stopping bool
+	Stopped  bool // it is not Alive, and had announced a graceful shutdown
+	Active   bool
+	InSync   bool
+	SlowDisk bool
+	Refused  bool   // it and the observer refuse each other
+	Trouble  string // its own report; completes "it is active, but" or "it does not serve while"
 
 	// Other nodes, as far as is known.
 	CutOff          []string // those that it cannot reach
@@ -46,9 +46,9 @@ type Node struct {
 // Member is a Raft member. A member belongs to one data directory, so it can be dead while a node
 // of its name is alive, and a name appears twice while that node replaces it.
 type Member struct {
-	Name  string
-	Voter bool
-	Alive bool
+	Name  string `json:"name"`
+	Voter bool   `json:"voter"`
+	Alive bool   `json:"alive"`
 }
 
 // Status is a node's part in the Raft quorum.

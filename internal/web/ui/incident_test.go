@@ -9,6 +9,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"holdfast/internal/auth"
+	"holdfast/internal/base/membership"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
 	"holdfast/internal/web"
@@ -88,7 +89,7 @@ func TestUnreachableNodeIsNotOfferedForStopping(t *testing.T) {
 	t.Parallel()
 	for want, peer := range map[string]node.Member{
 		"unknown": {Name: "n2"},
-		"yes":     {Name: "n2", Stopped: true},
+		"yes":     {Name: "n2", Facts: membership.Facts{Stopped: true}},
 	} {
 		s := newFixture(t, func(c *web.Config) {
 			c.UI.Members = func() []node.Member {

@@ -93,7 +93,7 @@ func (c *Client) LearnAddresses(view *Cluster) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, node := range view.Nodes {
-		for _, base := range node.Addresses.baseURLs() {
+		for _, base := range baseURLs(node.Addresses) {
 			if !slices.Contains(c.advertised, base) {
 				c.advertised = append(c.advertised, base)
 			}

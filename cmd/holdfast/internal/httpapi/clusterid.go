@@ -24,7 +24,7 @@ func (c *Client) isConfigured(base url.URL) bool {
 // listsUnconfigured reports whether view has an address that the user did not give.
 func (c *Client) listsUnconfigured(view *Cluster) bool {
 	return slices.ContainsFunc(view.Nodes, func(node Member) bool {
-		return slices.ContainsFunc(node.Addresses.baseURLs(), func(base url.URL) bool { return !c.isConfigured(base) })
+		return slices.ContainsFunc(baseURLs(node.Addresses), func(base url.URL) bool { return !c.isConfigured(base) })
 	})
 }
 

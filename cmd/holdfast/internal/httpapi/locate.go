@@ -58,14 +58,14 @@ func (c *Client) Locate(ctx context.Context) (*NodeView, error) {
 					c.moveToFront(base)
 					return active, nil
 				}
-				next = append(nv.View.Active.Addresses.baseURLs(), next...)
+				next = append(baseURLs(nv.View.Active.Addresses), next...)
 			}
 		}
 	}
 	if other == nil {
 		return nil, noActive
 	}
-	if active := other.View.Active; active != nil && slices.ContainsFunc(active.Addresses.baseURLs(), func(base url.URL) bool { return isUnusable(failed[base]) }) {
+	if active := other.View.Active; active != nil && slices.ContainsFunc(baseURLs(active.Addresses), func(base url.URL) bool { return isUnusable(failed[base]) }) {
 		noActive.AnyResponded = true
 		return nil, noActive
 	}

@@ -35,7 +35,7 @@ func (s *Survey) ViewOf(name string) *NodeView {
 
 // CertificateErrorOf returns why the certificate at an address of node was refused, or nil.
 func (s *Survey) CertificateErrorOf(node *Member) error {
-	for _, base := range node.Addresses.baseURLs() {
+	for _, base := range baseURLs(node.Addresses) {
 		if err := s.certificateErrs[base]; err != nil {
 			return err
 		}
@@ -147,7 +147,7 @@ func (s *Survey) untriedAddresses(failed map[url.URL]error) (bases []url.URL) {
 			if seen[node.Name] || s.ViewOf(node.Name) != nil {
 				continue
 			}
-			for _, base := range node.Addresses.baseURLs() {
+			for _, base := range baseURLs(node.Addresses) {
 				if failed[base] == nil && !seen[node.Name] {
 					seen[node.Name] = true
 					bases = append(bases, base)
@@ -161,7 +161,7 @@ func (s *Survey) untriedAddresses(failed map[url.URL]error) (bases []url.URL) {
 // isDown reports whether base is an address of a node that is known to be down.
 func (s *Survey) isDown(base url.URL) bool {
 	for _, node := range s.Best.View.Nodes {
-		for _, nodeBase := range node.Addresses.baseURLs() {
+		for _, nodeBase := range baseURLs(node.Addresses) {
 			if nodeBase == base && !node.Alive {
 				return true
 			}

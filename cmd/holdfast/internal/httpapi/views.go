@@ -2,62 +2,23 @@ package httpapi
 
 import (
 	"net/url"
-	"time"
+
+	"holdfast/internal/base/membership"
 )
 
-// Cluster is the response of GET /v1/cluster: one node's view of all nodes.
-type Cluster struct {
-	Active            *Active  `json:"active"`        // nil if no active node is known
-	FailbackSuspended bool     `json:"take_back_off"` // failback is off after a manual switchover
-	Trouble           string   `json:"trouble"`       // the node's problem, if any; completes "it does not serve while" or "it is active, but"
-	Nodes             []Member `json:"nodes"`         // in rank order
-	Raft              *Raft    `json:"raft"`          // nil in priority mode
+// The types of GET /v1/cluster.
+type (
+	Cluster        = membership.View
+	Member         = membership.Peer
+	Raft           = membership.Raft
+	RaftMember     = membership.Member
+	Active         = membership.Active
+	Addresses      = membership.Addresses
+	ClusterVersion = membership.ClusterVersion
+	Holdout        = membership.Holdout
+)
 
-	Version *ClusterVersion `json:"cluster_version"`
-}
-
-// ClusterVersion is the cluster version, and what keeps it from rising.
-type ClusterVersion struct {
-	InForce    int       `json:"in_force"`
-	Latest     int       `json:"latest"`
-	HeldBackBy []Holdout `json:"held_back_by"`
-}
-
-// Holdout is a node that keeps the cluster version from rising.
-type Holdout struct {
-	Name   string `json:"name"`
-	Reason string `json:"reason"` // completes a sentence that starts with Name
-}
-
-// Raft is the state of a Raft cluster.
-type Raft struct {
-	Term      uint64       `json:"term"`
-	Voters    int          `json:"voters"`
-	Reachable int          `json:"reachable"`
-	Missing   int          `json:"missing"` // voters missing for a majority
-	Members   []RaftMember `json:"members"`
-}
-
-// RaftMember is a voter or a learner.
-type RaftMember struct {
-	Name  string `json:"name"`
-	Voter bool   `json:"voter"`
-	Alive bool   `json:"alive"`
-}
-
-// Active identifies the active node.
-type Active struct {
-	Name      string    `json:"name"`
-	Addresses Addresses `json:"addresses"`
-}
-
-// Addresses are where clients reach a node.
-type Addresses struct {
-	Native string   `json:"native"`
-	HTTP   []string `json:"http"` // URLs
-}
-
-func (a *Addresses) baseURLs() (all []url.URL) {
+func baseURLs(a Addresses) (all []url.URL) {
 	for _, text := range a.HTTP {
 		if u, err := url.Parse(text); err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" {
 			all = append(all, baseURL(u))
@@ -67,38 +28,11 @@ func (a *Addresses) baseURLs() (all []url.URL) {
 }
 
 // HTTPEndpoints returns the host and port of each valid URL.
-func (a *Addresses) HTTPEndpoints() (all []string) {
-	for _, base := range a.baseURLs() {
+func HTTPEndpoints(a Addresses) (all []string) {
+	for _, base := range baseURLs(a) {
 		all = append(all, hostPort(&base))
 	}
 	return all
-}
-
-// Member is one node in a cluster view. Lag is in seconds.
-type Member struct {
-	Rank      int        `json:"rank"`
-	Name      string     `json:"name"`
-	Self      bool       `json:"self"`
-	Alive     bool       `json:"alive"`
-	Role      string     `json:"role"` // empty if unknown
-	Addresses Addresses  `json:"addresses"`
-	Epoch     uint64     `json:"epoch"`
-	Seq       uint64     `json:"seq"`
-	Synced    bool       `json:"synced"`
-	Behind    uint64     `json:"behind"`
-	Lag       float64    `json:"lag"`
-	Since     *time.Time `json:"since"`
-	Reason    string     `json:"reason"`
-	Refused   string     `json:"refused"`
-	Stopped   bool       `json:"stopped,omitempty"`
-
-	RetiredSecret bool   `json:"retired_secret,omitempty"`
-	Version       string `json:"version,omitempty"` // empty if unknown
-	Disk          string `json:"disk,omitempty"`    // "ok" or "slow"; empty if unknown
-
-	JournalFailing bool     `json:"journal_failing,omitempty"`
-	AuthDiffers    bool     `json:"auth_differs,omitempty"` // from the node whose view this is
-	CutOff         []string `json:"cut_off,omitempty"`      // the third nodes that a peer does not reach
 }
 
 // Node holds the fields of GET /v1/node that the CLI uses.
