@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"holdfast/internal/base/envfile"
 	"holdfast/internal/base/parse"
 )
 
@@ -133,8 +134,8 @@ func (s *Settings) readEnvironment() sourceLayer {
 	values := map[string]string{}
 	for _, pair := range os.Environ() {
 		rawName, raw, _ := strings.Cut(pair, "=")
-		name, value := assignedVariableName(rawName), parse.Trim(raw)
-		if !hasEnvPrefix(name) {
+		name, value := envfile.VariableName(rawName), parse.Trim(raw)
+		if !envfile.HasPrefix(name) {
 			continue
 		}
 		if onWindows { // where the case of a name does not matter
@@ -171,12 +172,3 @@ func (s *Settings) checkOverrides(env, file sourceLayer) {
 		}
 	}
 }
-
-// assignedVariableName returns the name on the left side of an assignment.
-func assignedVariableName(text string) string {
-	return parse.Trim(strings.TrimPrefix(parse.Trim(text), "export "))
-}
-
-// hasEnvPrefix reports whether name starts with HOLDFAST_. It ignores case, so that a lower-case
-// name is reported as a typo.
-func hasEnvPrefix(name string) bool { return strings.HasPrefix(strings.ToUpper(name), envPrefix+"_") }

@@ -101,18 +101,6 @@ func TestEnvFile(t *testing.T) {
 	}
 }
 
-func FuzzEnvFile(f *testing.F) {
-	f.Add("export A='b\nc' # d\nHOLDFAST_E=\"f\"")
-	f.Fuzz(func(t *testing.T, text string) {
-		all, _ := parseEnvFile(text)
-		for _, a := range all {
-			if line := strings.Split(text, "\n")[a.line-1]; a.name == "" || !strings.Contains(line, a.name) {
-				t.Errorf("%q is not in line %d", a.name, a.line)
-			}
-		}
-	})
-}
-
 func TestWarnings(t *testing.T) {
 	_, entry, _ := auth.New(" josé ", []string{"lock"}, []string{"build/*"})
 	for variable, want := range map[string]string{

@@ -10,6 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"holdfast/internal/base/envfile"
 	"holdfast/internal/base/parse"
 	"holdfast/internal/base/typo"
 )
@@ -55,7 +56,7 @@ func ReadSystemdFile(name string) (SystemdFile, error) {
 	}
 	file := SystemdFile{Variables: map[string]string{}}
 	linesBefore := 0
-	last := map[string]assignment{} // with the values as they are written
+	last := map[string]envfile.Assignment{} // with the values as they are written
 	for _, entry := range systemdEntryPattern.FindAllStringSubmatch(string(data), -1) {
 		linesBefore += strings.Count(entry[0], "\n")
 		line := 1 + linesBefore - strings.Count(entry[1]+entry[2]+entry[3], "\n")
@@ -63,8 +64,8 @@ func ReadSystemdFile(name string) (SystemdFile, error) {
 			file.Problem = fmt.Errorf("%s: line %d: %w", name, line, err)
 		}
 		if entry[3] != "" && systemdNamePattern.MatchString(entry[2]) {
-			a := assignment{line, strings.TrimSpace(entry[2]), strings.TrimLeft(entry[3][1:], " \t")}
-			last[a.name], file.Variables[a.name] = a, unquoteSystemd(a.value)
+			a := envfile.Assignment{Line: line, Name: strings.TrimSpace(entry[2]), Value: strings.TrimLeft(entry[3][1:], " \t")}
+			last[a.Name], file.Variables[a.Name] = a, unquoteSystemd(a.Value)
 		}
 	}
 	for _, st := range settingsOf(&Config{}) {
@@ -74,18 +75,18 @@ func ReadSystemdFile(name string) (SystemdFile, error) {
 	return file, nil
 }
 
-func (f *SystemdFile) checkShellSyntax(file string, a assignment, secret bool) {
-	if systemdLiteralPattern.MatchString(a.value) {
+func (f *SystemdFile) checkShellSyntax(file string, a envfile.Assignment, secret bool) {
+	if systemdLiteralPattern.MatchString(a.Value) {
 		return
 	}
-	value, where := parse.Trim(f.Variables[a.name]), fmt.Sprintf("%s: line %d: %s", file, a.line, a.name)
+	value, where := parse.Trim(f.Variables[a.Name]), fmt.Sprintf("%s: line %d: %s", file, a.Line, a.Name)
 	meant := value
-	if inlineCommentPattern.MatchString(a.value) { // after a closing quote, the value does not show it
-		value, meant = parse.Trim(a.value), unquoteSystemd(inlineCommentPattern.ReplaceAllString(a.value, ""))
+	if envfile.InlineComment.MatchString(a.Value) { // after a closing quote, the value does not show it
+		value, meant = parse.Trim(a.Value), unquoteSystemd(envfile.InlineComment.ReplaceAllString(a.Value, ""))
 	}
-	if secret && isOnlyExpansion(a.name, meant) {
-		f.Problem = cmp.Or(f.Problem, fmt.Errorf("%s: systemd expands nothing, so %s; "+secretFileAdvice, where, literalSecretProblem, a.name))
-	} else if warning := shellSyntaxWarning(a.name, value, secret); warning != "" {
+	if secret && isOnlyExpansion(a.Name, meant) {
+		f.Problem = cmp.Or(f.Problem, fmt.Errorf("%s: systemd expands nothing, so %s; "+secretFileAdvice, where, literalSecretProblem, a.Name))
+	} else if warning := shellSyntaxWarning(a.Name, value, secret); warning != "" {
 		f.Warnings = append(f.Warnings, where+": "+warning)
 	}
 }
@@ -109,7 +110,7 @@ func unquoteSystemd(text string) (value string) {
 func checkSystemdEntry(comment, name, value string) error {
 	// The node assumes that a name without the prefix belongs to another program, so it would not
 	// report this typo.
-	if m := authSettingPattern.FindStringSubmatch(name); m != nil && !hasEnvPrefix(name) && (m[1] == "" || typo.Count(m[1], envPrefix+"_", 2) <= 2) {
+	if m := authSettingPattern.FindStringSubmatch(name); m != nil && !envfile.HasPrefix(name) && (m[1] == "" || typo.Count(m[1], envPrefix+"_", 2) <= 2) {
 		return fmt.Errorf("unknown setting; did you mean %s_%s?", envPrefix, m[2])
 	}
 	switch {
