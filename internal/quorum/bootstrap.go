@@ -61,6 +61,9 @@ func (e *Engine) foundingObstacle() string {
 			return "it waits for a leader to add it, which needs a majority of the existing voters"
 		case !p.hasInfo || !e.mesh.Alive(replica.Rank(r)):
 			return fmt.Sprintf("%s is unreachable: a new Raft cluster forms only when every node in the peer list is running", name)
+		case e.mesh.FirstListedBy(replica.Rank(r)) != e.nodeCfg.Names[0]: // two founders could share one cluster ID
+			return fmt.Sprintf("%s lists %s first, and this node %s: give all nodes the same HOLDFAST_PEERS",
+				name, e.mesh.FirstListedBy(replica.Rank(r)), e.nodeCfg.Names[0])
 		case e.nodeCfg.Rank == 0 && e.cfg.Journal.Less(p.journalPosition):
 			return fmt.Sprintf("the journal of %s is ahead of this node's: start all nodes in priority mode again, "+
 				"wait until %s is active, and stop it last", name, e.nodeCfg.Names[0])

@@ -37,6 +37,7 @@ type testNode struct {
 	table      counterState
 	exitAction replica.Exit
 	busyLinks  bool // they pull no bulk messages
+	fixedRanks bool // its hellos are those of a release that needs equal ranks
 
 	stored   Stored
 	slowDisk bool     // a write stays in unsynced until sync is called
@@ -231,6 +232,9 @@ func (n *testNode) step(in replica.Input) {
 }
 
 func (n *testNode) transmit(a replica.Send) {
+	if hello, ok := a.Msg.(*replica.Hello); ok && n.fixedRanks {
+		hello.LocalRanks = false
+	}
 	if m := n.cluster.raftMessage(a.Msg); m != nil && n.cluster.dropMessage != nil && n.cluster.dropMessage(m) {
 		return
 	}

@@ -53,6 +53,8 @@
 //  15. A membership change is the only entry in flight (propose.go). A restart relies on
 //     that (Stored.commitIndex), and so does the member list in a checkpoint.
 //  16. A leader steps down when it applies its own removal (raft.go).
+//  17. Only a node that every peer lists first founds a cluster (bootstrap.go). Afterwards no rule
+//     depends on the order of the peer list, which may differ between nodes.
 //
 // # Versions
 //

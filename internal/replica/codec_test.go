@@ -115,6 +115,7 @@ func TestMessagesRoundTrip(t *testing.T) {
 				} else if ok && cut == len(b)-10 { // as sent by releases without Raft mode
 					old := *hello
 					old.Raft, old.Cluster, old.MaxVersion = false, 0, 0
+					old.LocalRanks = false
 					if !reflect.DeepEqual(m, &old) {
 						t.Fatalf("hello without the Raft fields: %v, %+v", err, m)
 					}

@@ -63,6 +63,7 @@
 //	Its interface to the Raft engine                       mesh_raft.go, raft_types.go
 //	Duplicate links, duplicate names, silent links         mesh_link.go
 //	Refusals and ineligibility for promotion               mesh_refuse.go
+//	Peer lists that differ                                 mesh_ranks.go
 //	Heartbeats, liveness, which node is active             mesh_heartbeat.go
 //	What heartbeats carry for operators                    mesh_notice.go
 //	Failback damping and suspension                        mesh_damping.go

@@ -78,7 +78,7 @@ func (m *peerMesh) handleLinkUp(in LinkUp) {
 	m.send(in.Link, Control, &Hello{
 		Name: c.Names[m.self], Rank: m.self, Incarnation: c.Incarnation, Major: c.Major, Minor: c.Minor, Names: c.Names,
 		Wall: m.wallMillis(), Uptime: m.now.Sub(m.startedAt), Software: c.Software, Native: c.Native, HTTP: c.HTTP,
-		Limits: c.Limits, Position: m.pos, Lineage: m.lineage, Raft: m.raftMode, Cluster: m.clusterID, MaxVersion: c.MaxVersion,
+		Limits: c.Limits, Position: m.pos, Lineage: m.lineage, Raft: m.raftMode, LocalRanks: m.raftMode, Cluster: m.clusterID, MaxVersion: c.MaxVersion,
 	})
 }
 
@@ -201,6 +201,7 @@ func (m *peerMesh) handleHello(l *link, h *Hello) {
 		m.handleDuplicateName(l, h)
 		return
 	}
+	h.Rank = listed // in Raft mode, the sender's own list may give it another
 	copied := *h
 	copied.Limits = append([]byte(nil), h.Limits...) // Limits aliases the input buffer
 	if h.MaxVersion < m.version {

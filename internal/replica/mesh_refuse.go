@@ -31,11 +31,8 @@ func (m *peerMesh) validateHello(h *Hello) (Refusal, string) {
 	if !slices.Contains(c.Names, h.Name) {
 		return RefusedUnlisted, fmt.Sprintf("node %q is not in the peers list of node %q: add it there at the end", h.Name, c.Names[m.self])
 	}
-	for i, name := range h.Names {
-		if j := slices.Index(c.Names, name); j >= 0 && j != i {
-			return RefusedRank, fmt.Sprintf("node %q has rank %d in the peers list of node %q and %d in that of node %q: make the lists alike",
-				name, i, h.Name, j, c.Names[m.self])
-		}
+	if text := m.orderConflict(h); text != "" {
+		return RefusedRank, text
 	}
 	skew := time.Duration(m.wallMillis()-h.Wall) * time.Millisecond // may overflow, but is used only in the message
 	if d := m.wallMillis() - h.Wall; d > maxClockSkew.Milliseconds() || d < -maxClockSkew.Milliseconds() {
@@ -63,6 +60,9 @@ func truncate(s string, n int) string {
 // exits.
 func (m *peerMesh) handleRefuse(l *link, msg *Refuse) {
 	r := l.peer
+	if l.outdatedHello != nil { // msg.From is a rank in the sender's list
+		r = l.outdatedHello.Rank
+	}
 	if r == Nobody && msg.From != m.self && int(msg.From) < len(m.cfg.Names) {
 		r = msg.From
 	}

@@ -16,7 +16,8 @@ func (t Time) Add(d time.Duration) Time { return t + Time(d) }
 // Sub returns t - u.
 func (t Time) Sub(u Time) time.Duration { return time.Duration(t - u) }
 
-// Rank is a node's index in the peers list; 0 is the highest priority.
+// Rank is a node's index in the peers list; 0 is the highest priority. In Raft mode, a node's rank
+// may differ between two lists: see mesh_ranks.go.
 type Rank int8
 
 // MaxNodes is the maximum cluster size. A rank must fit in the low three bits of a token.

@@ -41,8 +41,8 @@ type checker struct {
 	stepCount          int
 
 	// Raft mode uses these too.
-	slots       map[locks.Token][]int // the slots that each token was granted
-	versionRose bool                  // some node has raised the cluster version
+	slots       map[locks.Token][]issuedSlots // the slots that each token was granted
+	versionRose bool                          // some node has raised the cluster version
 }
 
 // grantRecord is what the checker knows about one token.
@@ -85,7 +85,7 @@ type sentRequest struct {
 
 func newChecker(w *world) *checker {
 	c := &checker{
-		slots: map[locks.Token][]int{}, epochParents: map[replica.Epoch]replica.Position{}, unmarkedCrashes: map[int]unmarkedCrash{},
+		slots: map[locks.Token][]issuedSlots{}, epochParents: map[replica.Epoch]replica.Position{}, unmarkedCrashes: map[int]unmarkedCrash{},
 		world: w, grants: map[locks.Token]*grantRecord{}, highestToken: map[int]locks.Token{}, checksums: map[replica.Position]uint64{}, stateDumps: map[replica.Position]string{},
 		queueHistory: map[epochKey][]queueVersion{}, enqueuedAt: map[locks.Ticket][]replica.Position{}, highestLostInMerge: map[epochKey]locks.Token{}, releasedTickets: map[locks.Ticket]bool{}, replyCounts: map[uint64]int{},
 		requests: map[uint64]sentRequest{}, holders: map[int][]*client{}, lastWrite: map[int]fencedWrite{}, waitDeadlines: map[locks.Ticket]time.Duration{},

@@ -59,17 +59,29 @@ func (c *checker) checkPermits(key string, holders []permit) {
 	}
 }
 
+// issuedSlots are the slots that one node granted with a token. A token has several issuers only in Raft
+// mode, while two nodes have the same rank in their own lists. The oracle checks that at most one of
+// those grants reaches a client.
+type issuedSlots struct {
+	issuer  *process
+	numbers []int
+}
+
 // recordSlots records the slots of a new grant, and checks those of a grant that a merge brings in.
 func (c *checker) recordSlots(p *process, e *locks.Event) {
-	if _, known := c.slots[e.Token]; !known {
-		c.slots[e.Token] = e.Slot.Numbers(e.MoreSlots)
+	issued := c.slots[e.Token]
+	hasOwnRank := int(e.Token&7) == int(p.rankOf(p))
+	issuedBefore := slices.ContainsFunc(issued, func(s issuedSlots) bool { return s.issuer == p })
+	if len(issued) == 0 || (hasOwnRank && !issuedBefore) {
+		c.slots[e.Token] = append(issued, issuedSlots{p, e.Slot.Numbers(e.MoreSlots)})
 	}
 	c.checkSlots(p, e.Token, e.Slot.Numbers(e.MoreSlots))
 }
 
 func (c *checker) checkSlots(p *process, token locks.Token, numbers []int) {
-	if granted, known := c.slots[token]; known && !slices.Equal(numbers, granted) {
-		c.fail("n%d has slots %v for token %d, which was granted slots %v", p.rank, numbers, token, granted)
+	issued := c.slots[token]
+	if len(issued) > 0 && !slices.ContainsFunc(issued, func(s issuedSlots) bool { return slices.Equal(numbers, s.numbers) }) {
+		c.fail("n%d has slots %v for token %d, which was granted slots %v", p.rank, numbers, token, issued[0].numbers)
 	}
 }
 

@@ -27,7 +27,7 @@ func TestFaults(t *testing.T) {
 
 // TestRaftFaults is TestFaults for Raft mode.
 func TestRaftFaults(t *testing.T) {
-	runMutations(t, raftMutations, "^TestRaft(Scenarios|Simulation)$", "-raft-seeds")
+	runMutations(t, raftMutations, "^TestRaft(PeerList.*|Scenarios|Simulation)$", "-raft-seeds")
 }
 
 // TestHolderFaults is TestFaults for values, slots, resizing and the cluster version, in both modes.

@@ -118,7 +118,7 @@ func (w *world) dial(from, to *process) {
 	if w.isCut(from.rank, to.rank) || w.isCut(to.rank, from.rank) || to.paused {
 		w.after(300*time.Millisecond, func() {
 			if up() {
-				from.deliverInput(replica.DialFailed{Peer: replica.Rank(to.rank)})
+				from.deliverInput(replica.DialFailed{Peer: from.rankOf(to)})
 			}
 		})
 		return
@@ -126,7 +126,7 @@ func (w *world) dial(from, to *process) {
 	if !to.up {
 		w.after(2*w.latency(), func() {
 			if up() && !to.up {
-				from.deliverInput(replica.DialFailed{Peer: replica.Rank(to.rank), Refused: true})
+				from.deliverInput(replica.DialFailed{Peer: from.rankOf(to), Refused: true})
 			}
 		})
 		return

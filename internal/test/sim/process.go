@@ -23,6 +23,7 @@ type process struct {
 	bootID        uint64
 	bootAt        time.Duration
 	skew          time.Duration // error of its wall clock at bootAt
+	peerList      []*process    // as of its start
 	node          *node.Node
 	journal       *simJournal      // nil if it has no journal
 	machine       *replica.Machine // the node's engine, for inspection
@@ -68,7 +69,6 @@ func (p *process) start() {
 	p.bootID++
 	*p = process{world: p.world, rank: p.rank, up: true, bootID: p.bootID, bootAt: p.world.now, skew: p.world.clockSkews[p.rank], tokenMark: p.tokenMark, journalFile: p.journalFile, release: p.release, pullScheduled: map[replica.LinkID]bool{}}
 	cluster := &node.Cluster{Machine: p.world.cfg, SnapshotChunkSize: p.world.chunkSize}
-	cluster.Machine.Rank = replica.Rank(p.rank)
 	table := locks.DefaultConfig()
 	table.MaxStep = p.world.chunkSize
 	cfg := node.Config{
@@ -78,6 +78,10 @@ func (p *process) start() {
 	boot := p.bootID
 	p.world.mode.configure(p, &cfg)
 	p.configureRelease(&cfg)
+	for _, name := range cluster.Machine.Names {
+		p.peerList = append(p.peerList, p.world.nodes[slices.Index(p.world.cfg.Names, name)])
+	}
+	cluster.Machine.Rank = p.rankOf(p)
 	cfg.Clock = &node.Clock{Zero: worldStartTime.Add(p.world.now + p.skew - time.Duration(p.clockAtBoot)), Now: p.now, Stepped: func() time.Duration { return p.suspendedFor }}
 	if p.world.keepsTokenMark {
 		cfg.TokenMark = p.tokenMark
@@ -94,11 +98,16 @@ func (p *process) start() {
 		p.journal = j
 		j.run(boot)
 	}
-	for _, other := range p.world.nodes[:len(cluster.Machine.Names)] {
+	for _, other := range p.peerList {
 		if other != p {
 			p.dialLoop(boot, other)
 		}
 	}
+}
+
+// rankOf returns the position of other in p's peer list.
+func (p *process) rankOf(other *process) replica.Rank {
+	return replica.Rank(slices.Index(p.peerList, other))
 }
 
 // clusterMode is what differs between priority mode (checker) and Raft mode (raftCluster).
@@ -243,7 +252,7 @@ func (p *process) Push(a replica.Action) bool {
 			})
 		}
 	case replica.Redial:
-		if other := p.world.nodes[a.Peer]; p.connTo(other) == nil {
+		if other := p.peerList[a.Peer]; p.connTo(other) == nil {
 			p.world.dial(p, other)
 		}
 	default:

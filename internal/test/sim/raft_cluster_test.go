@@ -20,7 +20,8 @@ import (
 // raftCluster is a world whose nodes run in Raft mode.
 type raftCluster struct {
 	*world
-	size         int // nodes with a rank below this are in the peer list
+	size         int        // nodes with a rank below this are in the peer list
+	editedList   []*process // if set, it is the peer list instead, and size is its length
 	raftConfig   quorum.Config
 	disks        []*raftDisk
 	oracle       oracle
@@ -91,7 +92,12 @@ func (c *raftCluster) randomSkew() time.Duration {
 	return c.randomDuration(40*time.Minute) - 20*time.Minute
 }
 
-func (c *raftCluster) listedNodes() []*process { return c.nodes[:c.size] }
+func (c *raftCluster) listedNodes() []*process {
+	if c.editedList != nil {
+		return c.editedList
+	}
+	return c.nodes[:c.size]
+}
 
 func (c *raftCluster) fail(format string, args ...any) {
 	if c.checker.violation == "" {
@@ -117,7 +123,10 @@ func (c *raftCluster) configure(p *process, cfg *node.Config) {
 	raft.Stored, raft.Journal, raft.WasMember = d.stored, d.journalPosition, d.wasMember
 	cfg.Cluster.Raft, d.writes = raftnode.New(raft)
 	cfg.Cluster.Raft.Import = d.importJournal
-	cfg.Cluster.Machine.Names = c.cfg.Names[:c.size]
+	cfg.Cluster.Machine.Names = nil
+	for _, listed := range c.listedNodes() {
+		cfg.Cluster.Machine.Names = append(cfg.Cluster.Machine.Names, c.cfg.Names[listed.rank])
+	}
 	cfg.Table.ReattachGrace = time.Second
 	cfg.HistoryBytes, cfg.AuditPrefixes = 8<<20, []string{""}
 	for _, adjust := range c.adjustNode {
@@ -286,8 +295,10 @@ func (c *raftCluster) healAndRecover() {
 
 func (c *raftCluster) removeUnlisted() {
 	if leader := c.leader(); leader != nil {
-		for _, name := range c.cfg.Names[c.size:] {
-			leader.runRequest(func() { _ = leader.node.BeginRemoveMember(name) }) // healAndRecover retries on errors
+		for _, p := range c.nodes {
+			if !slices.Contains(c.listedNodes(), p) {
+				leader.runRequest(func() { _ = leader.node.BeginRemoveMember(c.cfg.Names[p.rank]) }) // healAndRecover retries on errors
+			}
 		}
 	}
 }

@@ -31,6 +31,12 @@ var raftMutations = []mutation{
 	{"15: a batch follows a membership change in flight", "quorum/propose.go", "e.table.applied >= p.changeIndex && e.nextMembershipChange() == nil",
 		"(e.table.applied < p.changeIndex || e.nextMembershipChange() == nil)", 500},
 	{"16: a removed leader stays", "quorum/raft.go", "StepDownOnRemoval:         true,", "", 100},
+	{"17: a founder need not be first in every list", "quorum/bootstrap.go", "case e.mesh.FirstListedBy(", "case false && e.mesh.FirstListedBy(", 100},
+
+	// Ranks are local while the peer lists differ.
+	{"ranks: a hello's rank is taken as it is", "replica/mesh_link.go", "h.Rank = listed", "_ = listed", 100},
+	{"ranks: a heartbeat's ranks are taken as they are", "replica/mesh_heartbeat.go", "m.translateRanks(h, p.hello.Names)", "", 100},
+	{"ranks: two nodes may disagree on their order", "replica/mesh_ranks.go", "if peerIsFirstThere == peerIsFirstHere {", "if true || peerIsFirstThere == peerIsFirstHere {", 100},
 
 	// Events that nothing waits for linger, but not for long.
 	{"linger: a switchover drops the events", "quorum/propose.go", " || ep.frozen || e.stopDeadline != 0", " || e.stopDeadline != 0", 100},

@@ -72,11 +72,7 @@ func runRaftSimulation(seed uint64, verbose bool) (c *raftCluster) {
 	c.keyUsages = raftKeyUsages[:]
 	c.mixReleases(c.rand)
 	c.startAll()
-	for id := range byte(4) {
-		c.clients = append(c.clients, &raftClient{cluster: c, id: id + 1, target: c.nodes[0]})
-		c.clients[id].nextRound()
-	}
-	c.scheduleReads()
+	c.startClients()
 	c.run(pickRandom(c.rand, c.randomDuration(time.Second), 2*time.Second, 2*time.Second)) // some faults hit the bootstrap
 	for range 3 + c.rand.IntN(10) {
 		c.injectFault()
@@ -87,6 +83,15 @@ func runRaftSimulation(seed uint64, verbose bool) (c *raftCluster) {
 	c.healAndRecover()
 	c.checkHistories()
 	return c
+}
+
+// startClients starts the workload that the oracle checks.
+func (c *raftCluster) startClients() {
+	for id := range byte(4) {
+		c.clients = append(c.clients, &raftClient{cluster: c, id: id + 1, target: c.nodes[0]})
+		c.clients[id].nextRound()
+	}
+	c.scheduleReads()
 }
 
 func (c *raftCluster) scheduleReads() {

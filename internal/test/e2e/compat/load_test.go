@@ -43,7 +43,7 @@ func startLoad(t *testing.T, nodes []*node) (stop func()) {
 	for _, n := range nodes {
 		addrs = append(addrs, n.nativeAddr)
 	}
-	c, err := client.New(addrs)
+	c, err := client.New(addrs, client.WithAuthToken(nodes[0].authToken))
 	if err != nil {
 		t.Fatal(err)
 	}

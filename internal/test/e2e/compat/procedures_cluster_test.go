@@ -132,39 +132,22 @@ func TestProcedureTurnASingleNodeIntoACluster(t *testing.T) {
 func TestProcedureChangeTheMembers(t *testing.T) {
 	harness.FullTier(t)
 	t.Parallel()
-	for name, removed := range map[string]int{"last": 3, "other": 1} {
-		runParallel(t, name, func(t *testing.T) {
-			p := readProcedure(t, "raft.md", "## Change the members", "")
-			s := newSite(t, 3, currentVersion, raftSettings(t)...)
-			s.startWithLocks()
+	p := readProcedure(t, "raft.md", "## Change the members", "")
+	s := newSite(t, 3, currentVersion, raftSettings(t)...)
+	s.startWithLocks()
 
-			p.says("Append it to `HOLDFAST_PEERS` with a rolling restart, then start it with an empty data directory")
-			added := s.addMachine(raftSettings(t)...)
-			rollingRestart(t, s.machines[:3], s.peers())
-			added.startService()
-			s.awaitVoters()
+	p.says("Append it to `HOLDFAST_PEERS` with a rolling restart, then start it with an empty data directory")
+	added := s.addMachine(raftSettings(t)...)
+	rollingRestart(t, s.machines[:3], s.peers())
+	added.startService()
+	s.awaitVoters()
 
-			p.says("Start it under the same name with an empty data directory")
-			replaced := s.machines[2]
-			replaced.stop(syscall.SIGKILL)
-			replaced.moveAway(".")
-			replaced.startService()
-			s.awaitVoters()
-
-			p.says("Stop it, run", "member remove", "then shorten the list",
-				"A rolling restart can shorten the list only at its end. To drop another entry, stop all nodes at once; no lock is lost")
-			s.machines[removed].stopService()
-			s.machines[removed].run(p.code("member remove") + " --yes")
-			if s.machines = slices.Delete(s.machines, removed, removed+1); removed == len(s.machines) {
-				rollingRestart(t, s.machines, s.peers())
-			} else {
-				s.stopAll()
-				s.setEverywhere(s.peers())
-				s.startAll()
-			}
-			s.awaitVoters()
-		})
-	}
+	p.says("Start it under the same name with an empty data directory")
+	replaced := s.machines[2]
+	replaced.stop(syscall.SIGKILL)
+	replaced.moveAway(".")
+	replaced.startService()
+	s.awaitVoters()
 }
 
 // awaitVoters waits until the machines are the voters, and checks the locks.
@@ -174,6 +157,7 @@ func (s *site) awaitVoters() {
 	for _, m := range s.machines {
 		names = append(names, m.name)
 	}
+	slices.Sort(names)
 	awaitSync(s.nodes())
 	s.machines[0].runUntil("holdfast member list", fmt.Sprintf(`(?m)%d of %[1]d voters reachable.*members: %s$`, len(names), strings.Join(names, ", ")))
 	s.expectLocksKept()
