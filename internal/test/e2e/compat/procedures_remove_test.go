@@ -81,6 +81,24 @@ func TestRemovalWaitsForTheUpgrade(t *testing.T) {
 	})
 }
 
+// A leader of the previous release accepts any removal. The rolling restart must halt with a majority left.
+func TestRemovalUnderAReleasedLeaderKeepsTheService(t *testing.T) {
+	withPrevious(t, func(t *testing.T, released version) {
+		s := newSite(t, 4, currentVersion, raftSettings(t)...)
+		leader, removed, next, restarted := s.machines[0], s.machines[1], s.machines[2], s.machines[3]
+		leader.installed = released
+		s.startWithLocks()
+		s.awaitVoters()
+		removed.stopService()
+		s.removeMembers(removed)
+		restarted.set(s.peers())
+		restarted.restartService()
+		next.runUntil("holdfast member can-stop NAME", "do not stop n3: the quorum needs 2 healthy voters, and 1 would remain")
+		leader.runUntil("holdfast status", "n4 is refused")
+		leader.expectLocks(s.locks)
+	})
+}
+
 func startRaftSite(t *testing.T, size int) *site {
 	s := newSite(t, size, currentVersion, raftSettings(t)...)
 	s.startWithLocks()
