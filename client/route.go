@@ -11,10 +11,16 @@ import (
 type noActiveError struct {
 	tried         string
 	hasNodeReason bool  // tried quotes why a node does not serve
+	tokenRefused  bool  // a node refused the auth token, and none accepted it
 	refusal       error // may be nil
 }
 
-func (e *noActiveError) Error() string { return ErrNoActive.Error() + ": " + e.tried }
+func (e *noActiveError) Error() string {
+	if e.tokenRefused {
+		return ErrUnauthorized.Error() + ": " + e.tried
+	}
+	return ErrNoActive.Error() + ": " + e.tried
+}
 
 func (e *noActiveError) Is(target error) bool {
 	if target == outage.ErrNodeReason {

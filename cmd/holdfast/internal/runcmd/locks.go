@@ -18,6 +18,12 @@ type runLock struct {
 	extender *extender
 }
 
+// stopExtending returns the refusal of the auth token, if that kept the lease from being extended.
+func (l runLock) stopExtending() error {
+	l.extender.stop()
+	return l.extender.denial
+}
+
 // runLocks are the locks that run has acquired, including those that it has lost since.
 type runLocks []runLock
 

@@ -3,6 +3,7 @@ package runcmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -51,6 +52,9 @@ func (r *runner) supervise(ctx context.Context, job *supervise.Job) error {
 		result = nil
 		for _, action := range job.Step(time.Now(), r.locks.leases(), event) {
 			if exit, ok := action.(supervise.Exit); ok {
+				if exit.Code == cli.ExitLost {
+					exit.Err = errors.Join(exit.Err, r.locks.each(runLock.stopExtending))
+				}
 				return exitErrorOf(exit)
 			}
 			result = cmp.Or(r.carryOut(ctx, action), result)
