@@ -47,7 +47,10 @@ func (s *Server) removeWaiter(r *http.Request, in params.Lock) *reply.Response {
 // runOperatorCommand runs a command and audits it, whatever its result. successStatus is the status
 // to report on success.
 func (s *Server) runOperatorCommand(r *http.Request, in params.Lock, op locks.Op, action, successStatus string) *reply.Response {
-	_, res := s.runForRequest(r, in.Key, in.Command(op))
+	got, res := s.runForRequest(r, in.Key, in.Command(op))
+	if got.InDoubt { // at the next active node, the same request could be refused because it has taken effect
+		res = reply.Fail(reply.Unavailable, "the node stopped serving before it could confirm the change: the outcome is unknown")
+	}
 	result := "moved"
 	if res == nil {
 		res, result = reply.OK(&reply.Result{Status: successStatus, Key: in.Key}, successStatus), successStatus

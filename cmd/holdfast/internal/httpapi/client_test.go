@@ -217,3 +217,41 @@ func TestLoopbackDoesNotAllowClearTextElsewhere(t *testing.T) {
 		}
 	}
 }
+
+// A refusal of a repeated request may be the effect of its first try.
+func TestRefusalAfterAnUnconfirmedPostIsNoVerdict(t *testing.T) {
+	type step struct {
+		status int
+		code   string
+	}
+	changed := step{http.StatusConflict, "holder-changed"}
+	for _, c := range []struct {
+		first, then step
+		unknown     bool
+	}{
+		{step{503, "unavailable"}, changed, true},
+		{step{503, "unavailable"}, step{503, "no-active"}, true},
+		{step{504, ""}, changed, true},
+		{step{503, "unavailable"}, step{200, ""}, false},
+		{step{503, "no-active"}, changed, false},
+	} {
+		next := make(chan step, 1)
+		next <- c.first
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			s := <-next
+			next <- c.then
+			w.Header().Set("Content-Type", "application/json")
+			if s.code != "" {
+				w.Header().Set("Content-Type", "application/problem+json")
+			}
+			w.WriteHeader(s.status)
+			fmt.Fprintf(w, `{"status":%d,"code":%q,"detail":"text"}`, s.status, s.code)
+		}))
+		err := newTestClient(t, time.Second, node.URL).Post(t.Context(), "/v1/admin/force-release", nil, nil)
+		node.Close()
+		problem, _ := errors.AsType[*Problem](err)
+		if errors.As(err, new(*UnknownOutcomeError)) != c.unknown || (c.unknown && problem.Code != c.first.code) {
+			t.Errorf("%v: %v", c, err)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -40,8 +41,8 @@ func (c *Client) Get(ctx context.Context, path string, query url.Values, out any
 	return c.sendToActive(ctx, request{method: http.MethodGet, path: path}, out)
 }
 
-// Post sends a POST request to the active node. It never repeats a request that may have been
-// executed, and returns an *UnknownOutcomeError instead.
+// Post sends a POST request to the active node. It returns an *UnknownOutcomeError if the request
+// got no response, or if one try may have been executed and no later one succeeds.
 func (c *Client) Post(ctx context.Context, path string, in, out any) error {
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -79,26 +80,31 @@ func (c *Client) GetFrom(ctx context.Context, at *NodeView, path string, out any
 // is active, it retries for up to ActiveTimeout.
 func (c *Client) sendToActive(ctx context.Context, r request, out any) error {
 	deadline := time.Now().Add(c.cfg.ActiveTimeout)
+	var unknown error // set once a try may have been executed, which a later refusal does not rule out
 	for {
 		noActive := &NoActiveError{}
 		for _, base := range c.basesInOrder() {
 			err := c.sendWithRedirects(ctx, base, r, out)
 			var refused *Problem
-			switch answered := errors.As(err, &refused); {
-			case err == nil, ctx.Err() != nil, answered && !refused.IsRetryable():
-				return err
+			answered := errors.As(err, &refused)
+			switch {
+			case err == nil:
+				return nil
+			case ctx.Err() != nil, answered && !refused.IsRetryable():
+				return cmp.Or(unknown, err)
 			case r.method != http.MethodGet && !answered && !isDialError(err):
 				return &UnknownOutcomeError{err}
-			default:
-				noActive.AnyResponded = noActive.AnyResponded || answered
+			case r.method != http.MethodGet && answered && (refused.Code == "unavailable" || refused.Code == ""):
+				unknown = &UnknownOutcomeError{err}
 			}
+			noActive.AnyResponded = noActive.AnyResponded || answered
 			// A redirect and a listed address may lead to the same node.
 			if !slices.ContainsFunc(noActive.Errs, func(other error) bool { return other.Error() == err.Error() }) {
 				noActive.Errs = append(noActive.Errs, err)
 			}
 		}
 		if !noActive.AnyResponded || time.Now().After(deadline) || !sleep(ctx, retryPause) {
-			return noActive
+			return cmp.Or(unknown, error(noActive))
 		}
 	}
 }
