@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -94,7 +95,7 @@ func TestReleaseByOwner(t *testing.T) {
 	share("on-call")
 	first, second := share("twin"), share("twin")
 	s.runCLI("release", "k", "--owner", "on").want(t, exitLost, `no hold of your identity with the owner "on"`)
-	s.runCLI("release", "k", "--owner", "twin").want(t, exitFailure, `none was released.*\n  `+first+`, .*"a note"\n  `+second+`, `)
+	s.runCLI("release", "k", "--owner", "twin").want(t, exitFailure, `none was changed.*\n  `+first+`, .*"a note"\n  `+second+`, `)
 	s.mustRunCLI("release", "k", first)
 	s.runCLI("release", "k", "--owner", "twin").want(t, 0, `^$`)
 	if got := s.holderOf("k").Owner; got != "on-call" {
@@ -134,5 +135,58 @@ func TestReleaseByOwnerStaysWithinTheIdentity(t *testing.T) {
 		{"desk=lock", 0, "^$"},
 	} {
 		s.runCLI(as[step.identity], "release", "k", "--owner", "on-call").want(t, step.code, step.stderr)
+	}
+}
+
+func TestExtendByOwner(t *testing.T) {
+	t.Parallel()
+	s, as := startServerWithTokens(t, "desk=lock", "desk=read", "admin=operate")
+	desk := as["desk=lock"]
+	token := s.mustRunCLI(desk, "acquire", "k", "--lease=10m", "--shared", "--owner", "on-call")
+	out := s.mustRunCLI(desk, "extend", "k", "--owner", "on-call", "--lease=1h")
+	if lease, _ := time.ParseDuration(out); lease < 59*time.Minute {
+		t.Errorf("the lease is %s", out)
+	}
+	if out := s.mustRunCLI(desk, "extend", "k", "--owner", "on-call", "--lease=1h", "--format=env"); !strings.Contains(out, token) {
+		t.Errorf("no fencing token in %s", out)
+	}
+	s.runCLI(as["admin=operate"], "extend", "k", "--owner", "on-call").want(t, exitLost, "no hold")
+	s.runCLI(as["desk=read"], "extend", "k", "--owner", "on-call").want(t, exitFailure, "lacks the lock scope")
+	s.runCLI(desk, "extend", "k", "--owner", "on-call", token).want(t, exitFailure, "TOKEN and --owner")
+	s.runCLI(desk, "extend", "k", "--owner", "").want(t, exitFailure, "--owner is empty")
+	s.mustRunCLI(desk, "acquire", "k", "--lease=10m", "--shared", "--owner", "on-call")
+	s.runCLI(desk, "extend", "k", "--owner", "on-call").want(t, exitFailure, "2 holds")
+}
+
+func TestOwnerThatStillWaitsIsToldSo(t *testing.T) {
+	t.Parallel()
+	s, as := startServerWithTokens(t, "desk=lock,read", "desk=lock")
+	desk, blind := as["desk=lock,read"], as["desk=lock"]
+	s.mustRunCLI(desk, "acquire", "k", "--lease=10m", "--owner", "job")
+	s.startCLI("", desk, "acquire", "k", "--lease=10m", "--owner", "on-call")
+	harness.Poll(t, "the wait", func() bool { return strings.Contains(s.runCLI(desk, "show", "k").stdout, "on-call") })
+	for _, command := range []string{"release", "extend"} {
+		s.runCLI(desk, command, "k", "--owner", "on-call").want(t, exitLost, `"on-call" still waits for "k", at queue position 1, .*\n.*Ctrl-C.*remove-waiter`)
+		s.runCLI(desk, command, "k", "--owner", "other").want(t, exitLost, `"other": the lease expired, [^\n]*\n$`)
+		s.runCLI(blind, command, "k", "--owner", "on-call").want(t, exitLost, `may also still wait.*Ctrl-C`)
+	}
+}
+
+func TestJobIsToldOfItsRevokedAuthToken(t *testing.T) {
+	harness.Slow(t) // a lease has to expire
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "tokens")
+	ci := "--auth-token-file=" + addToken(t, file, "ci")
+	s := startServer(t, "HOLDFAST_TOKENS_FILE="+file)
+	holder := s.startCLI("", ci, "run", "k", "--lease=4s", "--", "sh", "-c", "echo started; exec sleep 60")
+	holder.nextLine()
+	waiter := s.startCLI("", ci, "run", "k", "--", "true")
+	harness.Poll(t, "the wait", func() bool { return strings.Contains(waiter.stderr.String(), "waiting for") })
+	runCLI(t.Context(), nil, "token", "ci", "--revoke", "--file", file)
+	s.process.Signal(syscall.SIGHUP)
+	for _, o := range []cliResult{waiter.wait(), holder.wait()} {
+		if strings.Contains(o.stderr, "no active node") || strings.Count(o.stderr, "auth: ") != 1 {
+			t.Errorf("%+v", o)
+		}
 	}
 }

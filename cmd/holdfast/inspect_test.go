@@ -150,7 +150,14 @@ func TestTLSMismatchAdvice(t *testing.T) {
 func TestCompleteNames(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "HOLDFAST_NODE=n1")
-	s.acquireKeys("job/a", "job/b", "job c", "other")
+	s.acquireKeys("job/a", "job/b", "job c", "other", "ключ/a-b_c.d:1@e+f=g,h%")
+	for _, special := range "<>&;|()[]{}*?!#~^$`'\"\\“" {
+		s.acquireKeys("job" + string(special))
+	}
+	s.acquireKeys("=job", "%job", "@job")
+	if o := s.runCLI("__complete", "show", ""); !strings.HasPrefix(o.stdout, "job/a\njob/b\nother\nключ/a-b_c.d:1@e+f=g,h%\n:") {
+		t.Errorf("all keys: %+v", o)
+	}
 	if o := s.runCLI("__complete", "show", "job"); !strings.HasPrefix(o.stdout, "job/a\njob/b\n:") {
 		t.Errorf("keys: %+v", o)
 	}
@@ -160,5 +167,15 @@ func TestCompleteNames(t *testing.T) {
 	s.process.Kill()
 	if o := s.runCLI("__complete", "show", "job"); !strings.HasPrefix(o.stdout, ":") {
 		t.Errorf("without a server: %+v", o)
+	}
+}
+
+func TestLsSaysThatUnusedKeysAreNotListed(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	for state, says := range map[string]bool{"free": true, "held": false} {
+		if o := s.runCLI("ls", "--state", state); o.code != 0 || strings.Contains(o.stderr, "unused keys are never listed") != says {
+			t.Errorf("%s: %+v", state, o)
+		}
 	}
 }

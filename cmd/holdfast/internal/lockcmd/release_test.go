@@ -33,7 +33,7 @@ func TestReleaseAndExtendKeepDialling(t *testing.T) {
 
 	synctest.Test(t, func(t *testing.T) {
 		a := cli.NewApp("test", []string{"HOLDFAST_ADDRS=" + node.Addr().String()}, io.Discard, io.Discard)
-		if withClient(t.Context(), a, "job", 0, func(*client.Client) error { return nil }) == nil {
+		if withGrant(t.Context(), a, []string{"job", "8"}, "", 0, func(*client.Client, uint64) error { return nil }) == nil {
 			t.Error("a node was reached")
 		}
 	})

@@ -10,7 +10,7 @@ import (
 )
 
 // A second match could be among the holders that the node does not list.
-func TestReleaseByOwnerNeedsTheWholeList(t *testing.T) {
+func TestFindOwnHoldNeedsTheWholeList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := holdfasttest.New(t).Client()
 		share := func(owner string) *client.Lock {
@@ -25,12 +25,12 @@ func TestReleaseByOwnerNeedsTheWholeList(t *testing.T) {
 			share("other")
 		}
 		last := share("twin")
-		if err := releaseByOwner(t.Context(), c, "k", "twin"); err == nil || !strings.Contains(err.Error(), "1001 holders") {
+		if _, err := findOwnHold(t.Context(), c, "k", "twin"); err == nil || !strings.Contains(err.Error(), "1001 holders") {
 			t.Fatalf("%v; want a refusal", err)
 		}
 		first.Release(t.Context())
-		if err := releaseByOwner(t.Context(), c, "k", "twin"); err != nil || last.Err() != client.ErrReleased {
-			t.Errorf("%v; the last holder: %v", err, last.Err())
+		if token, err := findOwnHold(t.Context(), c, "k", "twin"); err != nil || token != last.Token() {
+			t.Errorf("token %d, %v; want %d", token, err, last.Token())
 		}
 	})
 }
