@@ -14,7 +14,8 @@ const pill = document.getElementById("pill");
 const label = document.getElementById("pill-text");
 const pauseButton = document.getElementById("pause");
 const cheapPage = new URL("../ui/help", import.meta.url);
-const source = pill ? location.href : cheapPage; // a page without live updates needs only the health line
+const ownPath = document.querySelector(".theme [name=back]")?.value;
+const source = pill ? location.href : `${cheapPage}?for=${encodeURIComponent(ownPath)}`; // a page without live updates needs only the banners
 
 let paused = false;
 let connected = null; // null: not yet known

@@ -54,7 +54,7 @@ func (u *UI) authorizeAction(w http.ResponseWriter, r *http.Request, title, key 
 	}
 	n := messagePage{
 		layout: u.newLayout(r, "locks", title), Link: "/ui/locks", LinkText: "Keys",
-		Text: "Only the active node can do this. Nothing was changed.",
+		Text: "Only the active node can do this.",
 	}
 	if n.Replica != nil && n.Replica.URL != "" {
 		n.Text += " Open the page there and check the current state first."
@@ -135,40 +135,11 @@ func (u *UI) handleForceRelease(w http.ResponseWriter, r *http.Request) {
 	case reasonErr != nil:
 		refuse(http.StatusBadRequest, invalidReasonMessage(reasonErr))
 	default:
-		u.runForceRelease(w, r, key, locks.Token(token), reason, refuse)
-	}
-}
-
-// runForceRelease force-releases the lock. It redirects on success and calls refuse on failure.
-func (u *UI) runForceRelease(w http.ResponseWriter, r *http.Request, key string, token locks.Token, reason string, refuse func(int, string)) {
-	reply, ok := u.runAndAudit(r, Action{Kind: "force-release", Key: key, Token: token, Reason: reason},
-		locks.Command{Op: locks.OpForce, Key: []byte(key), Token: token})
-	switch {
-	case !ok:
-		refuse(http.StatusServiceUnavailable, "The node did not respond in time, so the outcome is unknown. Check the key again.")
-	case reply.Code == locks.ForceDone:
-		redirect(w, r, keyURL(key)+"&done=forced")
-	case reply.Code == locks.HolderChanged:
-		refuse(http.StatusConflict, "The holder changed since you opened this page. Nothing was changed.")
-	default:
-		refuse(http.StatusConflict, "The request failed ("+reply.Code.String()+"). Nothing was changed.")
+		action := Action{Kind: "force-release", Key: key, Token: locks.Token(token), Reason: reason}
+		u.runAction(w, r, action, locks.OpForce, "&done=forced&token="+formatToken(action.Token), refuse)
 	}
 }
 
 func invalidReasonMessage(reasonErr error) string {
 	return "The reason " + reasonErr.Error() + ". Nothing was changed."
-}
-
-// runAndAudit runs an operator's command and audits it whatever the result, because a command that
-// timed out may still have taken effect.
-func (u *UI) runAndAudit(r *http.Request, action Action, c locks.Command) (reply locks.Reply, ok bool) {
-	reply, ok = u.cfg.RunCommand(r, c)
-	action.Result = "unavailable"
-	if ok {
-		action.Result = reply.Code.String()
-	}
-	if u.cfg.Audit != nil {
-		u.cfg.Audit(r, action)
-	}
-	return reply, ok
 }

@@ -27,7 +27,7 @@ type layout struct {
 	Identity      string // signed-in identity; "" if auth is off
 	KeyPrefixes   string // key prefixes that the viewer is limited to; "": all keys
 	ReadOnly      bool   // the dashboard is in read-only mode
-	Live          bool   // scripts refresh the whole page, not only its health line
+	Live          bool   // scripts refresh the whole page, not only what it says about the nodes
 	WatchPrefix   string // key prefix whose grants and releases the page watches; "": none
 	Replica       *replicaNote
 	OtherNodes    []navLink // links to this page on other nodes, shown if this one becomes unreachable
@@ -55,9 +55,8 @@ type replicaNote struct {
 
 // flash is the message shown at the top of a page after a form is submitted.
 type flash struct {
-	Kind    string // "good" or "bad"
 	Text    string
-	Subject []textSegment // client-supplied text that follows Text, such as the key
+	Subject []textSegment // client-supplied text that follows Text
 }
 
 func roleBadge(r node.Role, frozen bool) badge {
@@ -81,6 +80,8 @@ func (u *UI) newLayout(r *http.Request, page, title string) layout {
 	}
 	if r.Method == http.MethodPost {
 		f.ReturnURL = "/"
+	} else if page == "help" && r.URL.Query().Has("for") { // a page that does not update fetches its banners
+		f.ReturnURL = SafeReturnPath(r.URL.Query().Get("for"))
 	}
 	members, active := u.membersForBrowser(r), u.cfg.Active()
 	cluster := node.ObserveCluster(members, st.Quorum, active)
@@ -93,7 +94,7 @@ func (u *UI) newLayout(r *http.Request, page, title string) layout {
 	f.HealthyDetail = membership.DescribeHealthy(len(members))
 	f.OtherNodes = linksToOtherNodes(members, f.ReturnURL)
 	if !active.Here {
-		f.Replica = u.newReplicaNote(r)
+		f.Replica = u.newReplicaNote(r, f.ReturnURL)
 	}
 	return f
 }
@@ -123,15 +124,12 @@ func linksToOtherNodes(members []node.Member, page string) []navLink {
 	return all
 }
 
-// newReplicaNote describes this node's replication lag and links to the active node.
-func (u *UI) newReplicaNote(r *http.Request) *replicaNote {
+// newReplicaNote describes this node's replication lag and links to page on the active node.
+func (u *UI) newReplicaNote(r *http.Request, page string) *replicaNote {
 	note := &replicaNote{Active: u.cfg.Active().Name}
 	if note.Active != "" {
 		if url := u.cfg.ActiveURL(r); url != "" {
-			note.URL = url + r.URL.RequestURI()
-			if r.Method == http.MethodPost {
-				note.URL = url + "/"
-			}
+			note.URL = url + page
 		}
 	}
 	note.Behind = describeLag(u.cfg.Members(), note.Active)

@@ -50,7 +50,7 @@ func sampleKeyPage() keyPage {
 	past := history.Record{Owner: hostileText, Token: 4000, Ended: testNow.Add(-9 * time.Second), Waited: time.Second, Held: 10 * time.Second, Outcome: locks.ByExpiry}
 	p.History = historyList{Rows: []historyRow{newHistoryRow(&past, true)}, WithOwner: true, CompleteSince: newDisplayTime(testNow.Add(-time.Hour))}
 	p.Timeline = newTimeline(append(currentRecords(&v, locks.Time(9*time.Second), testNow, func(t locks.Time) locks.Time { return t }), past))
-	p.Flash = &flash{"good", "Force-released", splitInvisible(hostileText)}
+	p.Flash = &flash{"Force-released", splitInvisible(hostileText)}
 	return p
 }
 

@@ -296,7 +296,7 @@ func TestForceReleaseFormValidation(t *testing.T) {
 		t.Error("the lock is gone")
 	}
 	resp, _ := doRequest(t, s, "POST", "/ui/force", url.Values{"key": {"k"}, "token": {token}, "typed": {"k"}, "reason": {" incident "}})
-	if to := resp.Header.Get("Location"); resp.StatusCode != 303 || to != "/ui/lock?key=k&done=forced" {
+	if to := resp.Header.Get("Location"); resp.StatusCode != 303 || to != "/ui/lock?key=k&done=forced&token="+token {
 		t.Errorf("%d to %s", resp.StatusCode, to)
 	}
 	if n := len(acted); n != 3 || acted[n-1].Kind != "force-release" || acted[n-1].Reason != "incident" || acted[n-1].Result != "force-done" {

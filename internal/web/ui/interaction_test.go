@@ -131,8 +131,9 @@ func TestForceRelease(t *testing.T) {
 		t.Errorf("for the new holder %q is typed already", typed)
 	}
 
-	b.LoadExpecting("/ui/lock?key=nightly%2Freport&done=forced", browsertest.Fill("input[name=typed]", key), browsertest.Click("button.danger"))
-	b.MustShow("Force-released", "worker-2")
+	second := evalJS[string](b, "document.querySelector('input[name=token]').value")
+	b.LoadExpecting("/ui/lock?key=nightly%2Freport&done=forced&token="+second, browsertest.Fill("input[name=typed]", key), browsertest.Click("button.danger"))
+	b.MustShow("Force-released", second+", which was held by worker-1", "worker-2")
 	if v, _, _ := s.node.View([]byte(key), 1, 9); v.Holders[0].Origin.Owner != "worker-2" {
 		t.Errorf("held by %+v", v.Holders)
 	}
@@ -152,7 +153,7 @@ func TestRemoveWaiter(t *testing.T) {
 	b.Visit("/ui/lock?key=k")
 	b.Load(browsertest.Click("tbody tr:nth-child(2) a.danger"))
 	b.MustShow("worker-2")
-	b.LoadExpecting("/ui/lock?key=k&done=removed", browsertest.Fill("input[name=reason]", "stuck"), browsertest.Click("button.danger"))
+	b.LoadExpecting("/ui/lock?key=k&done=removed&owner=worker-2", browsertest.Fill("input[name=reason]", "stuck"), browsertest.Click("button.danger"))
 	b.MustShow("Removed a waiter", "Waiters: 1")
 	b.Visit("/ui/remove?key=k&ticket=30303030303030303030303030303032")
 	b.MustShow("is no longer waiting")
@@ -179,7 +180,7 @@ func TestHostileKeys(t *testing.T) {
 		}
 	}
 	b.Visit("/ui/force?" + url.Values{"key": {hostileKeys[0]}, "token": {tokenOf(s, hostileKeys[0])}}.Encode())
-	b.LoadExpecting("/ui/lock?key="+url.QueryEscape(hostileKeys[0])+"&done=forced",
+	b.LoadExpecting("/ui/lock?key="+url.QueryEscape(hostileKeys[0])+"&done=forced&token="+tokenOf(s, hostileKeys[0]),
 		browsertest.Fill("input[name=typed]", hostileKeys[0]), browsertest.Fill("input[name=reason]", hostileKeys[1]), browsertest.Click("button.danger"))
 	b.MustShow("Force-released", hostileKeys[0])
 }

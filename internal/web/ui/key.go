@@ -97,7 +97,7 @@ func (u *UI) serveKey(w http.ResponseWriter, r *http.Request) {
 	if p.Health.State == membership.NoService {
 		p.Forecast = "Nothing is granted until the service is back."
 	}
-	p.Flash = flashFromQuery(r.URL.Query(), key)
+	p.Flash = viewer.confirmation(r.URL.Query())
 	p.History = viewer.findHistory(history.Query{Key: key, Limit: maxRecentRecords}, url.Values{"key": {key}})
 	if v.HoldersTotal+v.WaitersTotal+len(p.History.Rows) == 0 {
 		p.WiderSearch = newWiderSearch(key)
@@ -244,19 +244,6 @@ func firstWaiterNeed(v *locks.KeyView) string {
 		w.Readers = v.HoldersTotal
 	}
 	return w.Need()
-}
-
-// flashFromQuery returns the confirmation that the "done" parameter of a form's redirect selects,
-// or nil.
-func flashFromQuery(v url.Values, key string) *flash {
-	texts := map[string]string{
-		"forced":  "Force-released",
-		"removed": "Removed a waiter from the queue of",
-	}
-	if text := texts[v.Get("done")]; text != "" {
-		return &flash{"good", text, splitInvisible(key)}
-	}
-	return nil
 }
 
 // formatWholeSeconds formats d truncated to seconds, for confirmation forms.

@@ -84,19 +84,8 @@ func (u *UI) handleRemoveWaiter(w http.ResponseWriter, r *http.Request) {
 	case reasonErr != nil:
 		refuse(http.StatusBadRequest, invalidReasonMessage(reasonErr))
 	default:
-		u.runRemoveWaiter(w, r, key, ticket, reason, refuse)
-	}
-}
-
-func (u *UI) runRemoveWaiter(w http.ResponseWriter, r *http.Request, key string, ticket locks.Ticket, reason string, refuse func(int, string)) {
-	reply, ok := u.runAndAudit(r, Action{Kind: "remove-waiter", Key: key, Ticket: ticket, Reason: reason},
-		locks.Command{Op: locks.OpRemoveWaiter, Key: []byte(key), Ticket: ticket})
-	switch {
-	case !ok:
-		refuse(http.StatusServiceUnavailable, "The node did not respond in time, so the outcome is unknown. Check the key again.")
-	case reply.Code == locks.WaiterRemoved:
-		redirect(w, r, keyURL(key)+"&done=removed")
-	default:
-		refuse(http.StatusConflict, "This request is no longer waiting. Nothing was changed.")
+		action := Action{Kind: "remove-waiter", Key: key, Ticket: ticket, Reason: reason}
+		owner := u.newRemovePage(r, key, in.Get("ticket")).Owner
+		u.runAction(w, r, action, locks.OpRemoveWaiter, "&done=removed&owner="+url.QueryEscape(owner), refuse)
 	}
 }

@@ -1,0 +1,95 @@
+//go:build linux
+
+package cluster
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+
+	"holdfast/internal/test/harness"
+	"holdfast/internal/web/browsertest"
+	"holdfast/wire"
+)
+
+// startContendedRaft returns a Raft cluster in which the key "k" has a holder and a waiter. Its
+// leader serves for long enough without a quorum to accept one more request.
+func startContendedRaft(t *testing.T) (*testCluster, *node) {
+	s, leader := startRaft(t, 3, "HOLDFAST_SUSPICION=3s")
+	leader.expectStatus(leader.mustDial(), harness.Try("k", longLease), wire.StatusGranted)
+	waiter := leader.newJob("next")
+	waiter.pendingAcquires.Go(func() { waiter.Acquire(t.Context(), "k") })
+	leader.awaitBody("/v1/lock?key=k", `"next"`)
+	return s, leader
+}
+
+func (s *testCluster) pauseAllExcept(leader *node) {
+	for _, n := range s.nodesExcept(leader) {
+		n.pause()
+		s.t.Cleanup(n.resume)
+	}
+}
+
+// A leader that loses its quorum has the action in its log, where it may still commit.
+func TestDashboardActionWithoutQuorumHasAnUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	for _, action := range []string{"force", "remove"} {
+		t.Run(action, func(t *testing.T) {
+			s, leader := startContendedRaft(t)
+			tab := browsertest.Open(t, leader.url())
+			tab.Visit("/ui/lock?key=k")
+			tab.Load(browsertest.Click("a[href^='/ui/" + action + "']"))
+			if action == "force" {
+				tab.Run(browsertest.Fill("input[name=typed]", "k"))
+			}
+			tab.Run(browsertest.Fill("input[name=reason]", "stuck"))
+			s.pauseAllExcept(leader)
+			tab.Load(browsertest.Click("button.danger"))
+			tab.MustShow("the outcome is unknown")
+			if text := tab.Text(); strings.Contains(text, "Nothing was changed") || browsertest.Eval[bool](tab, "!!document.querySelector('form.act')") {
+				t.Errorf("the page has a verdict or a form:\n%s", text)
+			}
+			saveScreenshots(tab, "unknown")
+			tab.IgnoreErrors("status of 503")
+		})
+	}
+}
+
+func TestCommandWithoutQuorumHasAnUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	for _, command := range []string{"force-release", "remove-waiter"} {
+		t.Run(command, func(t *testing.T) {
+			s, leader := startContendedRaft(t)
+			// The command reads the key first, which needs the quorum.
+			pause := sync.OnceFunc(func() { s.pauseAllExcept(leader) })
+			front := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+				if r.In.Method == http.MethodPost {
+					pause()
+				}
+				r.SetURL(&url.URL{Scheme: "http", Host: leader.host + ":" + httpPort})
+			}})
+			defer front.Close()
+			leader.runCLI(false, "the outcome is unknown", command, "k", "--reason", "stuck", "--yes", "--http", front.URL)
+		})
+	}
+}
+
+// History, Help and the forms do not update their contents, but what they say about the nodes.
+func TestStillPageFollowsAFailover(t *testing.T) {
+	t.Parallel()
+	s := startCluster(t, 3)
+	tab := browsertest.Open(t, s.nodes[2].url())
+	const page, banner = "/ui/history?key=a%26b", "document.getElementById('replica')"
+	tab.Visit(page)
+	tab.WaitUntil(banner + ".innerText.includes('Active: n1')")
+	s.nodes[0].kill()
+	tab.WaitUntil(banner + ".innerText.includes('Active: n2')")
+	if link := browsertest.Eval[string](tab, banner+".querySelector('a').href"); link != s.nodes[1].url()+page {
+		t.Errorf("the link to the active node is %s", link)
+	}
+	saveScreenshots(tab, "history")
+}

@@ -1,0 +1,106 @@
+package ui_test
+
+import (
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/internal/locks"
+	"holdfast/internal/web/browsertest"
+)
+
+// The browser drops the response to the first click, and shows that to the second.
+func TestDoubleClickIsOneSuccess(t *testing.T) {
+	for action, want := range map[string]string{"force": "build-7.example/412", "remove": "worker-1"} {
+		t.Run(action, func(t *testing.T) {
+			s := newFixture(t, nil)
+			s.hold("k", time.Hour)
+			s.addWaiters("k", 2, 0)
+			b := openTab(t, s)
+			b.Visit("/ui/lock?key=k")
+			b.Load(browsertest.Click("a[href^='/ui/" + action + "']"))
+			if action == "force" {
+				b.Run(browsertest.Fill("input[name=typed]", "k"))
+			}
+			b.Run(browsertest.Fill("input[name=reason]", "stuck"))
+			// A first submission that stays out of sight, without a race against the second.
+			evalJS[bool](b, `{
+				const form = document.querySelector("form.act");
+				fetch(form.action, { method: "POST", body: new URLSearchParams(new FormData(form)) }).then(() => (window.sent = true));
+			}; true`)
+			b.WaitUntil("window.sent")
+			b.Load(browsertest.Click("button.danger"))
+			if banner := evalJS[string](b, "document.querySelector('.flash.good')?.innerText ?? ''"); !strings.Contains(banner, want) {
+				t.Errorf("the banner is %q on:\n%s", banner, b.Text())
+			}
+			b.MustShow("Waiters: 1", "repeated")
+			b.saveScreenshot("done-" + action)
+		})
+	}
+}
+
+func TestBannerNeedsAnEventAndNamesItsHold(t *testing.T) {
+	s := newFixture(t, nil)
+	s.hold("k", time.Hour)
+	s.addWaiters("k", 2, 0)
+	token := tokenOf(s, "k")
+	bannerAt := func(path string) string {
+		_, body := doRequest(t, s, "GET", path, nil)
+		_, banner, _ := strings.Cut(body, `class="flash good"`)
+		banner, _, _ = strings.Cut(banner, "</p>")
+		return banner
+	}
+	force := func(reason string) *http.Response {
+		resp, _ := doRequest(t, s, "POST", "/ui/force", url.Values{"key": {"k"}, "token": {token}, "typed": {"k"}, "reason": {reason}})
+		return resp
+	}
+	if banner := bannerAt("/ui/lock?key=k&done=forced&token=" + token); banner != "" {
+		t.Errorf("before the release: %s", banner)
+	}
+	done := force("stuck").Header.Get("Location")
+	if banner := bannerAt(done); !strings.Contains(banner, token) || !strings.Contains(banner, "build-7") {
+		t.Errorf("after the release: %s", banner)
+	}
+	for _, query := range []string{"key=k&done=forced", "key=k&done=forced&token=8", "key=k&done=removed&owner=worker-2", "key=other&done=forced&token=" + token} {
+		if banner := bannerAt("/ui/lock?" + query); banner != "" {
+			t.Errorf("%s: %s", query, banner)
+		}
+	}
+	if resp := force("another operator"); resp.StatusCode != http.StatusConflict {
+		t.Errorf("another form for the same hold: %s", resp.Status)
+	}
+}
+
+func TestForceFormShowsTheValue(t *testing.T) {
+	s := newFixture(t, nil)
+	s.holderSession.Do([]locks.Command{{Op: locks.OpAcquire, Key: []byte("k"), Value: []byte("debugging until 15:00 <b>")}})
+	b := openTab(t, s)
+	b.Visit("/ui/force?key=k&token=" + tokenOf(s, "k"))
+	b.MustShow("debugging until 15:00 <b>")
+	b.saveScreenshot("force-value")
+}
+
+func TestEmptyListsSayWhy(t *testing.T) {
+	b := openTab(t, newFixture(t, nil))
+	b.Visit("/ui/clients?q=nobody")
+	b.MustShow("No connections match the filter")
+	b.saveScreenshot("clients-no-match")
+	b.Visit("/ui/locks?state=free")
+	b.MustShow("Unused keys are never listed")
+	b.saveScreenshot("keys-free")
+}
+
+func TestFirstLockCardKeepsItsDistance(t *testing.T) {
+	b := openTab(t, newFixture(t, nil))
+	b.Visit("/")
+	const gap = `{
+		const card = document.getElementById("first-step");
+		card.getBoundingClientRect().top - card.previousElementSibling.getBoundingClientRect().bottom;
+	}`
+	if pixels := evalJS[float64](b, gap); pixels < 8 {
+		t.Errorf("the gap is %v px", pixels)
+	}
+	b.saveScreenshot("first-lock")
+}
