@@ -73,7 +73,10 @@ func TestCommandWithoutQuorumHasAnUnknownOutcome(t *testing.T) {
 				r.SetURL(&url.URL{Scheme: "http", Host: leader.host + ":" + httpPort})
 			}})
 			defer front.Close()
-			leader.runCLI(false, "the outcome is unknown", command, "k", "--reason", "stuck", "--yes", "--http", front.URL)
+			out, err := cliCommand(timeoutContext(t), command, "k", "--reason", "stuck", "--yes", "--http", front.URL).CombinedOutput()
+			if err == nil || !strings.Contains(string(out), "the outcome is unknown") {
+				t.Errorf("%v:\n%s", err, out)
+			}
 		})
 	}
 }
