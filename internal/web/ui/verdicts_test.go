@@ -85,7 +85,7 @@ func TestForceFormShowsTheValue(t *testing.T) {
 func TestEmptyListsSayWhy(t *testing.T) {
 	b := openTab(t, newFixture(t, nil))
 	b.Visit("/ui/clients?q=nobody")
-	b.MustShow("No connections match the filter")
+	b.MustShow("0 open sessions match", "No connections match the filter")
 	b.saveScreenshot("clients-no-match")
 	b.Visit("/ui/locks?state=free")
 	b.MustShow("Unused keys are never listed")

@@ -18,8 +18,8 @@ import (
 
 // startContendedRaft returns a Raft cluster in which the key "k" has a holder and a waiter. Its
 // leader serves for long enough without a quorum to accept one more request.
-func startContendedRaft(t *testing.T) (*testCluster, *node) {
-	s, leader := startRaft(t, 3, "HOLDFAST_SUSPICION=3s")
+func startContendedRaft(t *testing.T, env ...string) (*testCluster, *node) {
+	s, leader := startRaft(t, 3, append(env, "HOLDFAST_SUSPICION=3s")...)
 	leader.expectStatus(leader.mustDial(), harness.Try("k", longLease), wire.StatusGranted)
 	waiter := leader.newJob("next")
 	waiter.pendingAcquires.Go(func() { waiter.Acquire(t.Context(), "k") })
@@ -95,4 +95,19 @@ func TestStillPageFollowsAFailover(t *testing.T) {
 		t.Errorf("the link to the active node is %s", link)
 	}
 	saveScreenshots(tab, "history")
+}
+
+// The active node runs the action, but the standby serves the key's page with the confirmation.
+func TestStandbyConfirmsAForwardedAction(t *testing.T) {
+	t.Parallel()
+	s, leader := startContendedRaft(t, "HOLDFAST_HTTP_STANDBY=forward")
+	s.awaitReplicated(leader)
+	tab := browsertest.Open(t, s.nodesExcept(leader)[0].url())
+	tab.Visit("/ui/lock?key=k")
+	tab.Load(browsertest.Click("a[href^='/ui/remove']"))
+	tab.Load(browsertest.Fill("input[name=reason]", "stuck"), browsertest.Click("button.danger"))
+	tab.WaitUntil("/Removed a waiter .* next/.test(document.querySelector('.flash.good')?.innerText)")
+	tab.Load(browsertest.Click("a[href^='/ui/force']"))
+	tab.Load(browsertest.Fill("input[name=typed]", "k"), browsertest.Fill("input[name=reason]", "stuck"), browsertest.Click("button.danger"))
+	tab.WaitUntil("/Force-released .* held by raw/.test(document.querySelector('.flash.good')?.innerText)")
 }
