@@ -58,6 +58,7 @@ func TestStandbySaysOnlyWhatItKnows(t *testing.T) {
 		s.hold("k", time.Hour)
 		s.hold("alone", time.Hour)
 		s.addWaiters("k", 1, 0)
+		s.holderSession.Close()
 		s.waiterSession.Close() // on a standby, no waiter has a session
 	}
 	for _, c := range []struct{ path, claim, instead string }{
@@ -66,7 +67,7 @@ func TestStandbySaysOnlyWhatItKnows(t *testing.T) {
 		{"/ui/owner?name=build-7.example/412", "No request with exactly this owner label is waiting.", "None that this node knows of."},
 		{"/ui/deadlocks", "None. A cycle", "None that this node knows of. A cycle"},
 		{"/ui/events?kind=limit", "No recent events match the filter.", "None that this node knows of."},
-		{"/ui/clients?q=nobody", "No client is connected.", "No client is connected to this node."},
+		{"/ui/clients", "No client is connected.", "No client is connected to this node."},
 		{"/", "2 events 1ms", "None that this node knows of."},
 	} {
 		squeeze := strings.NewReplacer(" ", "").Replace
