@@ -27,7 +27,7 @@ var expiredDeadline = time.Unix(1, 0)
 // headerMeter charges a request header to the buffer limit while net/http is still reading it.
 // After that, chargeRequestMemory takes over.
 type headerMeter struct {
-	buffer         *node.Buffer // nil for connections in the peer reserve, which is small
+	buffer         *node.Buffer
 	headerComplete atomic.Bool
 	chargedBytes   atomic.Int64
 	inTLSHello     atomic.Bool // the TLS ClientHello is unanswered, so the bytes read are not a header
@@ -41,7 +41,7 @@ func (s *Server) meterHeaders(c *trackedConn) {
 
 // add charges for n bytes read from the connection.
 func (h *headerMeter) add(n int) {
-	if h.buffer == nil || h.headerComplete.Load() {
+	if h.headerComplete.Load() {
 		return
 	}
 	growth := headerMemoryFactor
@@ -52,13 +52,11 @@ func (h *headerMeter) add(n int) {
 }
 
 func (h *headerMeter) onConnState(state http.ConnState) {
-	if h.buffer != nil {
-		h.headerComplete.Store(state != http.StateNew && state != http.StateIdle)
-		h.chargedBytes.Store(0)
-		h.buffer.Set(0)
-		if state == http.StateClosed || state == http.StateHijacked {
-			h.buffer.Close()
-		}
+	h.headerComplete.Store(state != http.StateNew && state != http.StateIdle)
+	h.chargedBytes.Store(0)
+	h.buffer.Set(0)
+	if state == http.StateClosed || state == http.StateHijacked {
+		h.buffer.Close()
 	}
 }
 

@@ -1,15 +1,20 @@
 package web
 
 import (
+	"bytes"
+	"io"
 	"net"
+	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	"holdfast/internal/base/socket"
 	"holdfast/internal/node"
+	"holdfast/internal/web/reply"
 )
 
-// peerReserveSize is how many connections are accepted beyond the limit in case they are peers: two
+// peerReserveSize is how many connections are always accepted beyond the limit in case they are peers: two
 // per peer, doubled for headroom.
 const peerReserveSize = 32
 
@@ -20,40 +25,58 @@ const maxForwarderReserve = 1024
 // admitToReserve accepts a connection that exceeds a limit, in case it is a peer's. A node that can
 // forward has a descriptor for that per connection, and the larger reserve uses those while it is active.
 func (s *Server) admitToReserve(nc net.Conn, reached node.Limit) *trackedConn {
-	isForwarder := s.cfg.Standby == Forward && s.cfg.IsPeer != nil && s.cfg.IsPeer(remoteIP(nc))
-	if !isForwarder || !s.activeNode().Here {
-		return s.peerReserve.admit(nc, reached, peerReserveSize)
+	reserve, size := &s.peerReserve, max(s.cfg.SpareConnections, peerReserveSize)
+	if s.cfg.Standby == Forward && s.cfg.IsPeer != nil && s.cfg.IsPeer(remoteIP(nc)) && s.activeNode().Here {
+		reserve, size = &s.forwarderReserve, min(max(s.cfg.MaxConnections, peerReserveSize), maxForwarderReserve)
 	}
-	size := min(max(s.cfg.MaxConnections, peerReserveSize), maxForwarderReserve)
-	c := s.forwarderReserve.admit(nc, reached, size)
+	c := &trackedConn{Conn: nc, stream: socket.Wrap(nc, nc), exceededLimit: reached}
 	s.meterHeaders(c)
+	if oldest := reserve.admit(c, size); oldest != nil {
+		s.evict(oldest)
+	}
 	return c
 }
 
+// evict closes a connection of the reserve. If it can, it sends the 503 first, without reading the request.
+func (s *Server) evict(c *trackedConn) {
+	defer c.Close()
+	if s.cfg.TLS != nil || c.answered.Swap(true) {
+		return
+	}
+	s.logConnLimit(c.RemoteAddr().String(), c.exceededLimit)
+	body := append(reply.JSON(connLimitResponse(c.exceededLimit).Body), '\n')
+	res := http.Response{
+		StatusCode: http.StatusServiceUnavailable, ProtoMajor: 1, ProtoMinor: 1, Close: true,
+		Header: http.Header{"Retry-After": {"1"}, "Content-Type": {"application/problem+json"}},
+		Body:   io.NopCloser(bytes.NewReader(body)), ContentLength: int64(len(body)),
+	}
+	setSecureHeaders(res.Header)
+	var raw bytes.Buffer
+	res.Write(&raw)
+	c.Conn.SetWriteDeadline(time.Now().Add(100 * time.Millisecond)) // a safeguard: it fits the send buffer
+	c.Conn.Write(raw.Bytes())
+	closeWrite(c.Conn)
+}
+
 // peerReserve holds connections that exceed a limit but may come from a peer or a health probe.
-// When it is full, the oldest is closed. A peer needs its slot only until its first request is read,
+// When it is full, the oldest is evicted. A peer needs its slot only until its first request is read,
 // so idle clients cannot lock it out.
 type peerReserve struct {
 	mu    sync.Mutex // guards conns
 	conns []*trackedConn
 }
 
-// admit adds a connection to the reserve, and closes the oldest one if the reserve is full.
-func (r *peerReserve) admit(nc net.Conn, reached node.Limit, size int) *trackedConn {
-	c := &trackedConn{Conn: nc, stream: socket.Wrap(nc, nc), exceededLimit: reached}
+// admit adds a connection to the reserve. If that is full, it removes and returns the oldest.
+func (r *peerReserve) admit(c *trackedConn, size int) (oldest *trackedConn) {
 	c.slot.hold(func() { r.remove(c) })
 	r.mu.Lock()
-	var oldest *trackedConn
+	defer r.mu.Unlock()
 	if len(r.conns) == size {
 		oldest = r.conns[0]
 		r.conns = slices.Delete(r.conns, 0, 1)
 	}
 	r.conns = append(r.conns, c)
-	r.mu.Unlock()
-	if oldest != nil {
-		oldest.Close()
-	}
-	return c
+	return oldest
 }
 
 func (r *peerReserve) remove(c *trackedConn) {

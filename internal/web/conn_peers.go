@@ -27,7 +27,7 @@ func (s *Server) routePeers(next http.Handler) http.Handler {
 		case clustered && r.URL.Path == s.cfg.ReplicaPath:
 			defer fatal.OnPanic() // the handler calls into the node and takes its mutex
 			s.cfg.Replica.ServeHTTP(&peerResponseWriter{w, c}, r)
-		case c != nil && c.exceededLimit != 0 && (s.isProbe(r) || (clustered && c.mayBypassLimit(r))):
+		case c != nil && c.exceededLimit != 0 && (s.isProbe(r) || (clustered && c.mayBypassLimit(r))) && s.claimResponse(c):
 			w.Header().Set("Connection", "close")
 			next.ServeHTTP(w, r) // which verifies the header of a forwarded request
 		case c != nil && c.exceededLimit != 0:
@@ -38,6 +38,12 @@ func (s *Server) routePeers(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 		}
 	})
+}
+
+// claimResponse keeps evict from sending a 503 for a request that is executed. It returns false if that
+// has been sent already.
+func (s *Server) claimResponse(c *trackedConn) bool {
+	return s.cfg.TLS != nil || !c.answered.Swap(true)
 }
 
 type connContextKey struct{}

@@ -145,7 +145,7 @@ func TestPeerAcceptedAtConnectionLimit(t *testing.T) {
 	})
 }
 
-// A full peer reserve closes its oldest connections, and each connection frees its slot exactly
+// A full peer reserve evicts its oldest connections, and each connection frees its slot exactly
 // once.
 func TestPeerReserveSlots(t *testing.T) {
 	v := &peerReserve{}
@@ -153,14 +153,12 @@ func TestPeerReserveSlots(t *testing.T) {
 	for i := range peerReserveSize + 3 {
 		clientEnd, serverEnd := net.Pipe()
 		defer clientEnd.Close()
-		conns = append(conns, v.admit(serverEnd, node.LimitConnections, peerReserveSize))
+		conns = append(conns, &trackedConn{Conn: serverEnd})
+		if oldest := v.admit(conns[i], peerReserveSize); (oldest != nil) != (i >= peerReserveSize) || (oldest != nil && oldest != conns[i-peerReserveSize]) {
+			t.Errorf("connection %d did not evict exactly the oldest of a full reserve", i)
+		}
 		if n := len(v.conns); n != min(i+1, peerReserveSize) {
 			t.Fatalf("%d of %d have a place", n, i+1)
-		}
-	}
-	for i, c := range conns[:3] {
-		if _, err := c.Write([]byte("x")); err == nil {
-			t.Errorf("connection %d, the oldest, was not closed", i)
 		}
 	}
 	for i, c := range conns {

@@ -15,11 +15,25 @@ const reservedDescriptors = 128
 // has already raised the soft limit to the hard one). Refusing a client with an error message is
 // better than a failed accept.
 func (c *Config) ConnectionLimit() int {
-	wanted, descriptorsPerConn := int(c.MaxConnections), 1
+	return fitConnections(int(c.MaxConnections), c.descriptorsPerConn(), descriptorLimit())
+}
+
+func (c *Config) descriptorsPerConn() int {
 	if c.forwards() {
-		descriptorsPerConn = 3 // the client, the forwarded request, and one to detect a client disconnect
+		return 3 // the client, the forwarded request, and one to detect a client disconnect
 	}
-	return fitConnections(wanted, descriptorsPerConn, descriptorLimit())
+	return 1
+}
+
+// SpareConnections returns how many HTTP connections beyond the limit the node has the descriptors and
+// the memory to refuse at once.
+func (s *Settings) SpareConnections() int {
+	used := uint64(s.ConnectionLimit()*s.descriptorsPerConn()) + reservedDescriptors
+	spare := min(max(descriptorLimit(), used)-used, 1024)
+	if memory := s.MemoryLimit(); memory > 0 {
+		spare = min(spare, uint64(memory>>20))
+	}
+	return int(spare)
 }
 
 // RelaysNative reports whether this node, as a standby, passes native connections to the active node.
