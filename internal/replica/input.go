@@ -23,7 +23,7 @@ type (
 	// DialFailed reports that a peer could not be reached.
 	DialFailed struct {
 		Peer     Rank
-		Refused  bool   // connection refused, which unlike a timeout proves that the process is gone
+		Refused  bool   // connection refused at an address that has worked, which proves that the process is gone
 		Rejected string // why the handshake was rejected (secret, clock, certificate, port or scheme); empty if it was not
 	}
 

@@ -37,6 +37,8 @@ type conn struct {
 
 	listensAt atomic.Pointer[netip.Addr] // where the peer has proved to have this link, if anywhere
 
+	verified atomic.Bool // the peer's listed address leads to the process at the other end
+
 	outbox     outbox
 	removed    atomic.Bool   // the owner has closed the link or been sent LinkDown
 	writerDone chan struct{} // closed when writeLoop returns
@@ -50,6 +52,11 @@ type conn struct {
 // run serves the link until it closes, and waits for writeLoop.
 func (c *conn) run() {
 	go c.writeLoop()
+	ctx, stopVerifying := context.WithCancel(context.Background())
+	defer stopVerifying()
+	if d := c.transport.dialerFor(c.peerRank); d != nil {
+		c.transport.goroutines.Go(func() { d.verifyAddress(ctx, c) })
+	}
 	c.owner.Step(replica.LinkUp{Link: c.id, Dialled: c.dialled})
 	stop := c.transport.logLinkUp(c) // only now would a graceful shutdown wait for this peer
 	err := c.readLoop()

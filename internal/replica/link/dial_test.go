@@ -38,7 +38,7 @@ func TestBackoff(t *testing.T) {
 			t.Errorf("%d different pauses of %d", len(different), len(net.dialTimes))
 		}
 		for _, input := range x.owner.takeInputs() {
-			if input != "dial 1 refused" {
+			if input != "dial 1 failed" { // the address has never worked
 				t.Errorf("told %q", input)
 			}
 		}
@@ -73,6 +73,7 @@ func TestFastRedialAfterReset(t *testing.T) {
 		net := newMemNetwork()
 		net.dropsLeft[nodeAddr(1)] = 2
 		x := net.startNode(t, 0, 2)
+		x.transport.dialerFor(1).addressWorked.Store(true)
 		time.Sleep(10 * time.Millisecond)
 		synctest.Wait()
 		x.owner.expect(t, "dial 1 failed", "dial 1 failed", "dial 1 refused")
@@ -164,7 +165,7 @@ func TestRedialAfterTwoLinks(t *testing.T) {
 		a.owner.expect(t, "down 1")
 		g.raw.Close()
 		synctest.Wait()
-		a.owner.expect(t, "down 2", "dial 1 refused")
+		a.owner.expect(t, "down 2", "dial 1 failed") // the fake peer was never at that address
 	})
 }
 

@@ -5,7 +5,8 @@
 //
 // Every node dials each peer to which it has no link, and accepts the peers' dials, so a pair may
 // briefly have two links. The machine learns of both and closes one. It also learns of failed
-// dials, and whether the connection was refused, which means that the peer's process is gone.
+// dials, and whether the connection was refused at a verified address, which means that the peer's
+// process is gone.
 //
 // # The handshake
 //
@@ -49,12 +50,14 @@
 // A connection from this node itself, or from another with its name, is accepted. The machine tells
 // the two cases apart by the incarnation.
 //
-// # Finding a linked peer without DNS
+// # Verifying an address
 //
-// Before a node forwards requests to an address that neither DNS nor its own dial of the link vouches
-// for, it asks whether the process there has the link: GET /internal/v1/replica with the header
+// A node that has accepted a link does not know yet that its own address for that peer works. So it asks
+// whether the process there has the link. It does the same before it forwards requests to an address
+// that DNS does not vouch for. The question is GET /internal/v1/replica with the header
 // Holdfast-Link, base64 of the first half of SHA-256(bytes of 1 | bytes of 2). That process responds
-// 204 with the second half in the same header. Any other responds 401.
+// 204 with the second half in the same header. Any other responds 401. For as long as a link lasts,
+// both ends also check that the address does not begin to refuse connections.
 //
 // # Messages
 //

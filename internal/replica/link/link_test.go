@@ -54,8 +54,9 @@ func TestBothSidesDial(t *testing.T) {
 		}
 		time.Sleep(time.Hour)
 		synctest.Wait()
-		if n := len(net.dialAddrs); n != 2 {
-			t.Errorf("%d dials, want 2", n)
+		// Besides the two links, each node only checks the address: once for each link, and then periodically.
+		if n, checks := len(net.dialAddrs), 2+2*int(time.Hour/verifyInterval); n != 2+checks {
+			t.Errorf("%d dials, want 2 and %d checks", n, checks)
 		}
 		for i, x := range []*testNode{a, b} {
 			if inputs := x.owner.takeInputs(); len(inputs) > 0 && !slices.Equal(inputs, gone[i:i+1]) {

@@ -99,36 +99,44 @@ func (d *dialer) hasLink(ctx context.Context, addr string, tag linkTag, shares i
 		return false
 	}
 	defer raw.Close()
+	return d.askForLink(ctx, raw, tag) == nil
+}
+
+// askForLink returns nil if the server on raw proves that it has the link with this tag.
+func (d *dialer) askForLink(ctx context.Context, raw net.Conn, tag linkTag) error {
 	nc, err := d.secure(ctx, raw)
 	if err != nil {
-		return false
+		return err
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, d.addr.url, nil)
 	if err != nil {
-		return false
+		return err
 	}
 	req.Header.Set(linkHeader, tag.question)
 	resp, err := singleConnClient(nc).Do(req)
 	if err != nil {
-		return false
+		return err
 	}
 	resp.Body.Close()
-	return resp.Header.Get(linkHeader) == tag.answer
+	if resp.Header.Get(linkHeader) != tag.answer {
+		return errors.New("another process responds there: " + resp.Status)
+	}
+	return nil
 }
 
-// proveLink answers hasLink. It returns false, without a response, unless r names a link of this node.
-func (t *Transport) proveLink(w http.ResponseWriter, r *http.Request) bool {
+// proveLink answers askForLink.
+func (t *Transport) proveLink(w http.ResponseWriter, r *http.Request) {
 	question := []byte(r.Header.Get(linkHeader))
 	c := t.findLink(func(c *conn) bool {
 		return c.dialled && subtle.ConstantTimeCompare([]byte(c.tag.question), question) == 1 // else a node could answer itself
 	})
+	w.Header().Set("Connection", "close")
 	if c == nil {
-		return false
+		w.WriteHeader(http.StatusUnauthorized)
+		return
 	}
 	w.Header().Set(linkHeader, c.tag.answer)
-	w.Header().Set("Connection", "close")
 	w.WriteHeader(http.StatusNoContent)
-	return true
 }
 
 // linkTag is known only to the two ends of a link, because it covers both nonces of the handshake.

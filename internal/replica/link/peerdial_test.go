@@ -161,7 +161,12 @@ func TestOnlyTheDialingEndProvesALink(t *testing.T) {
 	}
 	r := httptest.NewRequest(http.MethodGet, Path, nil)
 	r.Header.Set(linkHeader, p.n0.findLink(func(*conn) bool { return true }).tag.question)
-	if asker, peer := p.n0.proveLink(httptest.NewRecorder(), r), p.n1.proveLink(httptest.NewRecorder(), r); asker || !peer {
+	proves := func(n *Transport) bool {
+		w := httptest.NewRecorder()
+		n.proveLink(w, r)
+		return w.Header().Get(linkHeader) != ""
+	}
+	if asker, peer := proves(p.n0), proves(p.n1); asker || !peer {
 		t.Errorf("the node that asks answers: %t; its peer: %t", asker, peer)
 	}
 }

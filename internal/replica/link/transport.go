@@ -242,10 +242,14 @@ func (t *Transport) removeLink(c *conn) {
 		t.mu.Unlock()
 		return
 	}
+	d := t.dialerFor(c.peerRank)
+	if d != nil {
+		d.addressWorked.Store(c.verified.Load()) // before the dialer can see that the link is gone
+	}
 	delete(t.links, c.id)
 	t.mu.Unlock()
 	c.removed.Store(true)
-	if d := t.dialerFor(c.peerRank); d != nil {
+	if d != nil {
 		d.onLinkClosed(time.Since(c.openedAt))
 	}
 }
