@@ -26,7 +26,7 @@ func settingFlags(sources *config.Sources) *pflag.FlagSet {
 }
 
 // parseArgs returns the command: "serve", "check-config", "healthcheck", "init", "check-env", "check-service",
-// "test-server", "version" or "help".
+// "reload", "test-server", "version" or "help".
 func parseArgs(args []string) (command string, sources config.Sources, err error) {
 	fs := settingFlags(&sources)
 	check := fs.Bool("check-config", false, "")
@@ -49,13 +49,13 @@ func parseArgs(args []string) (command string, sources config.Sources, err error
 		command = "version"
 	case *check:
 		command = "check-config"
-	case slices.Contains([]string{"healthcheck", "init", "check-env", "check-service", "test-server", "version", "help"}, fs.Arg(0)):
+	case slices.Contains([]string{"healthcheck", "init", "check-env", "check-service", "reload", "test-server", "version", "help"}, fs.Arg(0)):
 		command, rest = rest[0], rest[1:]
 	}
 	if *showHelp {
 		command = "help"
 	}
-	if (command == "test-server" || command == "check-service") && fs.NFlag() > 0 {
+	if (command == "test-server" || command == "check-service" || command == "reload") && fs.NFlag() > 0 {
 		err = fmt.Errorf("%s takes no flags", command)
 	}
 	if len(rest) > 0 { // also beside -h, or "healthcheck -h HOST" would pass

@@ -18,6 +18,7 @@ Usage:
   holdfastd init --config FILE       Create FILE with a random cluster secret, unless it exists
   holdfastd check-service            Exit with 2 if the systemd service would not start; run it as root
   holdfastd check-env --config FILE  Exit with 2 if systemd's EnvironmentFile= would misread a line of FILE
+  holdfastd reload                   Reload the node $MAINPID, or exit with 1 and the reason; for ExecReload=
   holdfastd test-server              Run a node for a client's test helper; see docs/reference/testing.md
   holdfastd --version                Print the version
   holdfastd --help                   Print this help

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -114,6 +115,13 @@ func TestEveryLimit(t *testing.T) {
 			for _, text := range messages {
 				if !regexp.MustCompile(name + `\b`).MatchString(text) {
 					t.Errorf("the setting is not named in %q", text)
+				}
+			}
+			if !strings.Contains(name, "CONNECTIONS") && !strings.Contains(name, "REQUESTS") { // those refuse the view too
+				_, view := httpRequest(t, "GET", "http://"+d.httpAddr+"/v1/cluster")
+				want := slices.Contains([]string{"keys", "key_bytes", "all_holders", "owner_bytes"}, c.metricLabel)
+				if strings.Contains(view, `"key_limit":"`+name+`"`) != want {
+					t.Errorf("want that it leaves no room for a new key: %t; got %s", want, view)
 				}
 			}
 			if n := rejectionCounts(t, d)[c.metricLabel]; n < len(messages) {
@@ -302,5 +310,35 @@ func TestBufferLimitIsLoggedOnTheHTTPPort(t *testing.T) {
 				t.Error(line)
 			}
 		})
+	}
+}
+
+// A burst beyond the connection limit gets its 503s, also if it exceeds the spare connections.
+func TestBurstAtTheConnectionLimit(t *testing.T) {
+	t.Parallel()
+	harness.Need(t, "sh")
+	for _, descriptors := range []string{"140", "1024"} {
+		d := launchCommand(t, exec.Command("sh", "-c", "ulimit -n "+descriptors+` && exec "$0"`, harness.Holdfastd.Path()), "HOLDFAST_MAX_CONNECTIONS=1")
+		d.nativeAddr, d.httpAddr = harness.AwaitListening(t, d.log)
+		harness.Dial(t, d.nativeAddr, "")
+		var burst []net.Conn
+		for range 200 {
+			nc, err := net.Dial("tcp", d.httpAddr)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { nc.Close() })
+			burst = append(burst, nc)
+		}
+		if code, _ := httpRequest(t, "GET", "http://"+d.httpAddr+"/livez"); code != 200 {
+			t.Errorf("/livez gives %d", code)
+		}
+		for i, nc := range burst {
+			nc.SetDeadline(time.Now().Add(harness.Timeout))
+			io.WriteString(nc, "POST /v1/acquire?key=k HTTP/1.1\r\nHost: localhost\r\n\r\n")
+			if got, err := io.ReadAll(nc); !regexp.MustCompile(`(?s)^HTTP/1.1 503 .*Retry-After.*HOLDFAST_MAX_CONNECTIONS`).Match(got) {
+				t.Fatalf("%s descriptors: connection %d got %q, %v", descriptors, i, got, err)
+			}
+		}
 	}
 }

@@ -95,6 +95,14 @@ groups:
         annotations:
           summary: Peers may refuse the certificate of {{ $labels.instance }}, or its files can't be used.
 
+      - alert: HoldfastReloadFailed
+        expr: holdfast_reload_failed == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A reload has failed on {{ $labels.instance }}. A revoked auth token may still work, and the node would not start again.
+
       # Every rotation of auth tokens passes through this state.
       - alert: HoldfastAuthDiffers
         expr: max by (job) (holdfast_auth_differs) == 1

@@ -315,6 +315,21 @@ tests:
               summary: n1 cannot write its journal.
       - {alertname: HoldfastJournalFailing, eval_time: 36m}
 
+  - name: a reload fails, and a later one succeeds
+    interval: 1m
+    input_series:
+      - series: holdfast_reload_failed{job="holdfast", instance="n1"}
+        values: 0 1x4 0x4
+    alert_rule_test:
+      - {alertname: HoldfastReloadFailed, eval_time: 1m}
+      - alertname: HoldfastReloadFailed
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: holdfast, instance: n1}
+            exp_annotations:
+              summary: A reload has failed on n1. A revoked auth token may still work, and the node would not start again.
+      - {alertname: HoldfastReloadFailed, eval_time: 7m}
+
   - name: a rotation of auth tokens, and later one that is left unfinished
     interval: 1m
     input_series:

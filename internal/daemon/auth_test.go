@@ -149,7 +149,7 @@ func TestConflictNeitherWidensAccessNorBlocksRevocation(t *testing.T) {
 				withWatchedTokens(t, func(w *watchedTokens) {
 					for _, s := range steps {
 						if w.write(s.file, s.text); sighup {
-							w.reload()
+							w.Reload()
 							w.wantAfter(0, s.accepted...)
 							w.wantFullAccess(s.full...)
 						}
@@ -237,11 +237,11 @@ func TestReplacedSingleTokenEndsAfterFiveMinutes(t *testing.T) {
 		withWatchedTokens(t, func(w *watchedTokens) {
 			first, _ := w.auth.Identify([]byte(secretPrefix+"first"), netip.IPv6Loopback(), time.Now())
 			w.write("single", secretPrefix+"second")
-			w.reload()
+			w.Reload()
 			second, _ := w.auth.Identify([]byte(secretPrefix+"second"), netip.IPv6Loopback(), time.Now())
 			w.wantAfter(4*time.Minute, "ann", "second")
 			w.write("tokens", tokenLine("bob"))
-			w.reload() // neither ends nor restarts the grace
+			w.Reload() // neither ends nor restarts the grace
 			if w.wantAfter(59*time.Second, "bob", "second"); first.Revoked() {
 				t.Error("revoked early")
 			}
@@ -278,9 +278,9 @@ func TestLimitingAReplacedTokenEndsItsGrace(t *testing.T) {
 	withWatchedTokens(t, func(w *watchedTokens) {
 		connected, _ := w.auth.Identify([]byte(secretPrefix+"first"), netip.IPv6Loopback(), time.Now())
 		w.write("single", secretPrefix+"second")
-		w.reload()
+		w.Reload()
 		w.write("tokens", tokenLine("first"))
-		if w.reload(); !connected.Revoked() {
+		if w.Reload(); !connected.Revoked() {
 			t.Error("the caller keeps full access")
 		}
 	})
@@ -323,7 +323,7 @@ func TestWatchingFollowsAReload(t *testing.T) {
 		w.wantAfter(time.Minute, "ann", "first")
 		w.write("other", tokenLine("bob"))
 		os.Setenv("HOLDFAST_TOKENS_FILE", "other")
-		w.reload()
+		w.Reload()
 		w.write("other", "junk")
 		w.wantAfter(time.Minute, "bob", "first")
 		w.write("other", tokenLine("bob"))
@@ -338,7 +338,7 @@ func TestWatchingUndoesAReload(t *testing.T) {
 		w.wantAfter(time.Minute, "ann", "first")
 		os.Rename("tokens", "saved")
 		w.write("tokens", tokenLine("bob"))
-		w.reload()
+		w.Reload()
 		os.Rename("saved", "tokens")
 		w.wantAfter(time.Minute, "ann", "first")
 	})
@@ -350,8 +350,21 @@ func TestWatchingAfterEveryNamedTokenIsRevoked(t *testing.T) {
 		w.write("tokens", "")
 		os.Unsetenv("HOLDFAST_AUTH_TOKEN_FILE")
 		os.Setenv("HOLDFAST_AUTH_TOKEN", secretPrefix+"second")
-		w.reload()
+		w.Reload()
 		w.wantAfter(time.Minute, "second")
 		w.wantLogged("not reloaded", 0)
+	})
+}
+
+// An automatic reload fails and succeeds as a requested one does.
+func TestFailedAutomaticReloadIsReported(t *testing.T) {
+	withWatchedTokens(t, func(w *watchedTokens) {
+		for _, text := range []string{"{", tokenLine("ann"), "{"} {
+			w.write("tokens", text)
+			w.wantAfter(2*tokenPollInterval, "ann", "first")
+			if got := w.report().ReloadFailed; got != (text == "{") {
+				w.t.Errorf("ReloadFailed is %t with %q", got, text)
+			}
+		}
 	})
 }

@@ -29,7 +29,7 @@ func (d *Daemon) WaitForStop(ctx context.Context, signals <-chan os.Signal) erro
 			return err
 		case sig := <-signals:
 			if sig == syscall.SIGHUP {
-				d.reload()
+				_ = d.Reload() // which logs its errors
 				continue
 			}
 			d.log.Info("stopping", "reason", sig.String())
@@ -56,27 +56,6 @@ func LogWarnings(log *slog.Logger, s *config.Settings) {
 	for _, warning := range s.Warnings {
 		log.Warn("check the configuration", "event", "config", "detail", warning)
 	}
-}
-
-// reload applies the settings that can change at run time: certificates, auth tokens, cluster
-// secrets and the log level. If the configuration has any problem, nothing changes.
-func (d *Daemon) reload() {
-	fresh, needRestart := d.cfg.Reload()
-	if len(fresh.Problems) > 0 {
-		d.log.Error("reload failed: keeping the previous configuration", "event", "reload", "problems", fresh.Problems)
-		return
-	}
-	LogWarnings(d.log, fresh)
-	if len(needRestart) > 0 {
-		d.log.Warn("changed settings need a restart", "event", "reload", "settings", needRestart)
-	}
-	changed := d.reloadAuth(fresh)
-	secretsChanged := d.links != nil && len(fresh.ClusterSecret) > 0 && d.replaceSecrets(fresh.ClusterSecret.Reveal())
-	certificatesChanged := d.reloadCertificates()
-	d.publishAuthDigests()
-	d.rootLogger.SetLevel(string(fresh.LogLevel))
-	d.log.Info("reloaded", "event", "reload", "auth_token_changed", changed, "cluster_secret_changed", secretsChanged,
-		"certificates_changed", certificatesChanged, "log_level", string(fresh.LogLevel))
 }
 
 var (

@@ -21,15 +21,15 @@ func (d *Daemon) openCertificates() (err error) {
 
 // reloadCertificates reloads the TLS files and reports whether they changed. On error it logs and
 // keeps the previous ones.
-func (d *Daemon) reloadCertificates() (changed bool) {
+func (d *Daemon) reloadCertificates() (changed bool, err error) {
 	if d.certs == nil {
-		return false
+		return false, nil
 	}
-	changed, err := d.certs.Reload()
+	changed, err = d.certs.Reload()
 	if err != nil {
 		d.log.Error("certificates not reloaded: keeping the previous ones", "event", "certificate", "setting", config.TLSSetting(err), "err", err)
 	}
-	return changed
+	return changed, err
 }
 
 // certMetricsFunc returns a function that describes the server certificate for the metrics, or nil

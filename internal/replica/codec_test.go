@@ -89,7 +89,15 @@ func sampleMessage(k Kind, seed uint64) Message {
 	return m
 }
 
-func noticeBytes(h *Heartbeat) int { return 2 + 16*len(h.Notice.Auth) }
+func noticeBytes(h *Heartbeat) int { return 2 + 16*len(h.Notice.Auth) + reportBytes(h) }
+
+// reportBytes returns the size of the notice's texts.
+func reportBytes(h *Heartbeat) int {
+	var c coder
+	c.text(&h.Notice.KeyLimit, maxNameBytes)
+	c.textList(&h.Notice.WrongAddresses, MaxNodes, maxNameBytes)
+	return len(c.buf)
+}
 
 func TestMessagesRoundTrip(t *testing.T) {
 	for k := Kind(1); k < numKinds; k++ {
@@ -124,6 +132,12 @@ func TestMessagesRoundTrip(t *testing.T) {
 					old.Notice = Notice{}
 					if !reflect.DeepEqual(m, &old) {
 						t.Fatalf("heartbeat without the notice: %v, %+v", err, m)
+					}
+				} else if ok && cut == len(b)-reportBytes(beat) { // as sent by 0.2.6
+					old := *beat
+					old.Notice.KeyLimit, old.Notice.WrongAddresses = "", nil
+					if !reflect.DeepEqual(m, &old) {
+						t.Fatalf("heartbeat without the texts: %v, %+v", err, m)
 					}
 				} else if ok && cut == len(b)-noticeBytes(beat)-16 { // as sent by releases without a founding
 					old := *beat

@@ -14,6 +14,7 @@ const (
 	Ready                      // it should get clients, and a rollout may continue
 	Takeover                   // the cluster can rely on it when another node stops
 	Healthy                    // it needs no repair
+	Restart                    // it would start again
 )
 
 // Condition is something that can be wrong with a node.
@@ -38,8 +39,9 @@ type Condition struct {
 // Conditions lists everything that can be wrong with a node. The first that holds is the best
 // explanation of a failed check.
 var Conditions = []*Condition{
-	Unreachable, Refused, Silent, Stopping, NoQuorum, Ineligible, BesideRefused, InMinority, JournalFailing,
-	SlowDisk, NotVoter, OutOfSync, CutOff, RetiredSecret, AuthDiffers, NativePortClosed, HTTPPortClosed, BadCertificate,
+	Unreachable, Refused, Silent, Stopping, NoQuorum, Ineligible, BesideRefused, InMinority, JournalFailing, Full,
+	SlowDisk, NotVoter, OutOfSync, CutOff, WrongAddress, RetiredSecret, ReloadFailed,
+	AuthDiffers, NativePortClosed, HTTPPortClosed, BadCertificate,
 }
 
 var (
@@ -108,6 +110,14 @@ var (
 		implied:  func(n Node, _ State) bool { return !n.Active && n.Trouble != "" }, // which quotes the error
 		Metric:   "journal_failing", Help: "1 while the journal cannot be written or a write is stalled, else 0.",
 	}
+	// Full leaves the node serving and ready, because clients must still extend and release.
+	Full = &Condition{
+		Name: "full", Fails: Healthy,
+		Advice: "release locks, or raise the limit on every node",
+		describe: func(_ *Cluster, n Node) string {
+			return when(n.Active && n.KeyLimit != "", "refuses new keys at the limit of "+n.KeyLimit)
+		},
+	}
 	// SlowDisk fails Takeover because every response would wait for that disk. It often recovers by itself.
 	SlowDisk = &Condition{
 		Name: "slow disk", Fails: Takeover | Healthy, Quiet: true,
@@ -139,6 +149,14 @@ var (
 			return withNames("cannot reach %s", alive)
 		},
 	}
+	WrongAddress = &Condition{
+		Name: "wrong address", Fails: Healthy,
+		Advice: "correct that address or open the firewall, or the two are linked only while the other node can connect",
+		describe: func(c *Cluster, n Node) string {
+			running := slices.DeleteFunc(slices.Clone(n.WrongAddresses), func(name string) bool { return !c.node(name).Alive || c.node(name).Stopping })
+			return withNames("has an address for %s in HOLDFAST_PEERS that does not work", running)
+		},
+	}
 	RetiredSecret = &Condition{
 		Name: "retired secret", Fails: Healthy,
 		Advice: "give it the current secret, or switch over to another node and stop it",
@@ -146,6 +164,15 @@ var (
 			return withNames("uses a cluster secret that is retired on %s", n.SecretRetiredOn)
 		},
 		implied: func(Node, State) bool { return false }, // it may be why the node is not Alive
+	}
+	ReloadFailed = &Condition{
+		Name: "reload failed", Fails: Healthy | Restart,
+		Advice: "fix the file that its log names, and reload it; until then a revoked auth token may still work",
+		describe: func(_ *Cluster, n Node) string {
+			return when(n.ReloadFailed, "has failed to reload, and would not start again")
+		},
+		plural: "have failed to reload, and would not start again",
+		Metric: "reload_failed", Help: "1 from a failed reload until one succeeds, else 0.",
 	}
 	// AuthDiffers is a warning because every rotation passes through it.
 	AuthDiffers = &Condition{

@@ -39,6 +39,9 @@ var expectedVerdicts = map[*Condition]verdicts{
 	CutOff:         {true, func(_ *Cluster, n *Node) { n.CutOff = []string{"n0"} }, yes, no, yes, no, "problem", "HoldfastPeerDown"},
 	RetiredSecret:  {true, func(_ *Cluster, n *Node) { n.SecretRetiredOn = []string{"n0"} }, yes, no, yes, yes, "problem", ""},
 	AuthDiffers:    {false, func(_ *Cluster, n *Node) { n.AuthDiffersFrom = []string{"n1"} }, yes, yes, yes, yes, "warning", "HoldfastAuthDiffers"},
+	Full:           {false, func(_ *Cluster, n *Node) { n.KeyLimit = "HOLDFAST_MAX_KEYS" }, yes, yes, yes, yes, "problem", ""},
+	WrongAddress:   {true, func(_ *Cluster, n *Node) { n.WrongAddresses = []string{"n0"} }, yes, no, yes, yes, "problem", ""},
+	ReloadFailed:   {false, func(_ *Cluster, n *Node) { n.ReloadFailed = true }, yes, yes, yes, yes, "problem", "HoldfastReloadFailed"},
 	// Only the CLI can see these two.
 	HTTPPortClosed:   {true, func(_ *Cluster, n *Node) { n.HTTPPortError = "refused" }, yes, no, yes, yes, "warning", ""},
 	NativePortClosed: {true, func(_ *Cluster, n *Node) { n.NativePortError = "refused" }, yes, no, yes, yes, "warning", ""},

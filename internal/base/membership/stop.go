@@ -20,6 +20,9 @@ func (c *Cluster) CheckStop(name string) (remaining []string, err error) {
 	if err := c.checkCluster(name); err != nil {
 		return nil, err
 	}
+	if failures := c.Failures(name, Restart); len(failures) > 0 {
+		return nil, fmt.Errorf("%s: %s", failures[0], failures[0].Advice)
+	}
 	remaining, problems := c.healthyWithout(name)
 	if len(remaining) >= c.needed(name) {
 		return remaining, nil

@@ -44,7 +44,10 @@ type Facts struct {
 
 // Report is what a node says is wrong with itself. Heartbeats carry it to the other nodes.
 type Report struct {
-	JournalFailing bool `json:"journal_failing,omitempty"` // whether or not replies wait for the journal
+	JournalFailing bool     `json:"journal_failing,omitempty"` // whether or not replies wait for the journal
+	ReloadFailed   bool     `json:"reload_failed,omitempty"`   // it has refused the current contents of its files
+	KeyLimit       string   `json:"key_limit,omitempty"`       // the setting whose limit leaves no room for a new key
+	WrongAddresses []string `json:"wrong_addresses,omitempty"` // linked peers that it does not reach at their listed address
 }
 
 // ClusterVersion is the cluster version, and what keeps it from rising.

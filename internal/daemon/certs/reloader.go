@@ -16,8 +16,9 @@ type Reloader struct {
 	files Files
 	log   *slog.Logger
 
-	current atomic.Pointer[tlsConfigs]
-	warning atomic.Pointer[string] // see Warning
+	current  atomic.Pointer[tlsConfigs]
+	warning  atomic.Pointer[string] // see Warning
+	unusable atomic.Bool            // see FilesUnusable
 
 	mu              sync.Mutex    // guards the fields below
 	loaded          fileContents  // the contents that current was built from

@@ -13,7 +13,10 @@ type Settings struct {
 	Config
 	Problems []string // if not empty, the configuration must not be used
 	Warnings []string
-	Lowered  []string // NAME=VALUE of each default that was lowered to fit the memory limit
+
+	StartProblems []string // the warnings of a reload that would be problems at a start
+
+	Lowered []string // NAME=VALUE of each default that was lowered to fit the memory limit
 
 	sources     Sources
 	inUserState bool       // the data directory is the default one in the user's state directory
@@ -90,6 +93,7 @@ func (s *Settings) addWarning(name, format string, args ...any) {
 func (s *Settings) refuseAtStart(name, format string, args ...any) {
 	if s.sources.reloading {
 		s.addWarning(name, format, args...)
+		s.StartProblems = append(s.StartProblems, name+": "+fmt.Sprintf(format, args...))
 		return
 	}
 	s.addProblem(name, format, args...)

@@ -21,7 +21,8 @@ func (d *dialer) verifyAddress(ctx context.Context, c *conn) {
 	if !c.dialled {
 		err = d.checkAddress(ctx, c, true)
 	}
-	proved, workedAt, retry := false, c.openedAt, minVerifyRetry
+	proved := false
+	workedAt, retry := c.openedAt, minVerifyRetry
 	for ctx.Err() == nil {
 		switch {
 		case err == nil:

@@ -160,4 +160,15 @@ install -g holdfast -m 640 n1/* /etc/holdfast/
 restart_with "HOLDFAST_TOKENS_FILE=/etc/holdfast/tokens\n$(block security HOLDFAST_TLS_KEY=)\nHOLDFAST_TLS_CLIENT_CA=/etc/holdfast/ca.crt\n"
 holdfast token late --scope lock --file /etc/holdfast/tokens >late.token
 systemctl reload holdfastd
-eventually holdfast --tls-ca ca.crt --tls-cert ann.crt --tls-key ann.key --tls-server-name n1.example --addr localhost:7620 --auth-token-file late.token run job -- true
+holdfast --tls-ca ca.crt --tls-cert ann.crt --tls-key ann.key --tls-server-name n1.example --addr localhost:7620 --auth-token-file late.token run job -- true
+
+: 'A reload fails if the node refuses a file, and the node keeps running.'
+pid=$(systemctl show -p MainPID holdfastd)
+for file in /etc/holdfast/{tokens,node.key}; do
+    chmod g-r "$file"
+    if systemctl reload holdfastd; then exit 1; fi
+    grep "holdfastd reload: .*$file" "$log"
+    chmod g+r "$file"
+    systemctl reload holdfastd
+done
+test "$(systemctl show -p MainPID holdfastd)" = "$pid"

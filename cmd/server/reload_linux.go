@@ -1,0 +1,118 @@
+package main
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strconv"
+	"syscall"
+	"time"
+)
+
+// A signal has no response, so "holdfastd reload" connects to a socket instead, and the node reloads and
+// reports the result. The socket is abstract, so it needs no directory and works on a full disk.
+
+const reloadTimeout = 30 * time.Second
+
+type reloadResult struct {
+	Error       string // empty if the reload succeeded
+	Environment []byte // the node's credentialsDigest
+}
+
+func reloadSocket(pid int) string { return fmt.Sprint("@holdfastd/reload/", pid) }
+
+// credentialsDigest summarizes the variables that give this process its auth tokens and cluster secrets.
+func credentialsDigest() []byte {
+	sum := sha256.New()
+	for _, name := range []string{"AUTH_TOKEN", "AUTH_TOKEN_FILE", "TOKENS_FILE", "CLUSTER_SECRET", "CLUSTER_SECRET_FILE"} {
+		fmt.Fprintf(sum, "%q", os.Getenv("HOLDFAST_"+name))
+	}
+	return sum.Sum(nil)
+}
+
+// serveReloads calls reload for each connection from root or this user, until stop is called.
+func serveReloads(reload func() error) (stop func()) {
+	ln, err := net.Listen("unix", reloadSocket(os.Getpid()))
+	if err != nil {
+		return func() {} // requestReload falls back to SIGHUP, and says so
+	}
+	return runInBackground(func(ctx context.Context) {
+		context.AfterFunc(ctx, func() { ln.Close() })
+		for ctx.Err() == nil {
+			nc, err := ln.Accept()
+			if err == nil {
+				respondToReload(nc, reload)
+			} else if ctx.Err() == nil {
+				time.Sleep(100 * time.Millisecond) // no descriptor is free
+			}
+		}
+	})
+}
+
+func respondToReload(nc net.Conn, reload func() error) {
+	defer nc.Close()
+	if peer, err := peerOf(nc); err != nil || (peer.Uid != 0 && int(peer.Uid) != os.Geteuid()) {
+		return
+	}
+	result := reloadResult{Environment: credentialsDigest()}
+	if err := reload(); err != nil {
+		result.Error = err.Error()
+	}
+	nc.SetDeadline(time.Now().Add(time.Second))
+	_ = json.NewEncoder(nc).Encode(result) // the command reports a missing result
+}
+
+// requestReload has the service's node reload, and returns nil only if its new settings are in force.
+func requestReload() error {
+	pid, err := strconv.Atoi(os.Getenv("MAINPID"))
+	if err != nil || pid <= 0 {
+		return errors.New("MAINPID does not name the node's process: use systemctl reload holdfastd")
+	}
+	nc, err := dialReloadSocket(pid)
+	if err != nil {
+		if err := syscall.Kill(pid, syscall.SIGHUP); err != nil {
+			return fmt.Errorf("signal process %d: %w", pid, err)
+		}
+		return fmt.Errorf("sent SIGHUP, but the node cannot report the result, as before 0.3.0: read its log, or restart it (%w)", err)
+	}
+	defer nc.Close()
+	nc.SetDeadline(time.Now().Add(reloadTimeout))
+	var result reloadResult
+	switch err := json.NewDecoder(nc).Decode(&result); {
+	case err != nil:
+		return fmt.Errorf("no result from the node, which may be stopping or run as another user: %w", err)
+	case result.Error != "":
+		return errors.New(result.Error)
+	case string(result.Environment) != string(credentialsDigest()): // systemd reads EnvironmentFile= again only for this command
+		return errors.New("a variable for auth tokens or the cluster secret has changed in the service's environment, which needs a restart")
+	}
+	return nil
+}
+
+func dialReloadSocket(pid int) (net.Conn, error) {
+	nc, err := net.Dial("unix", reloadSocket(pid))
+	if err != nil {
+		return nil, err
+	}
+	if peer, err := peerOf(nc); err != nil || int(peer.Pid) != pid {
+		nc.Close()
+		return nil, errors.New("another process has its socket")
+	}
+	return nc, nil
+}
+
+// peerOf identifies the process at the other end. An abstract socket has no permissions of its own.
+func peerOf(nc net.Conn) (peer *syscall.Ucred, err error) {
+	raw, err := nc.(*net.UnixConn).SyscallConn()
+	if err != nil {
+		return nil, err
+	}
+	closed := raw.Control(func(fd uintptr) {
+		peer, err = syscall.GetsockoptUcred(int(fd), syscall.SOL_SOCKET, syscall.SO_PEERCRED)
+	})
+	return peer, errors.Join(closed, err)
+}

@@ -1,0 +1,9 @@
+//go:build !linux
+
+package main
+
+import "errors"
+
+func serveReloads(func() error) (stop func()) { return func() {} }
+
+func requestReload() error { return errors.New("this command needs Linux") }
