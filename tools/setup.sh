@@ -43,6 +43,9 @@ beyond_gate=(
     buildah:buildah # the image of a release
     gpg:gpg # signs its jars
     gpg-agent:gpg-agent
+    sshd:openssh-server # holdfast apply is tested through it
+    sudo:sudo
+    rpm:rpm
     busybox:busybox-static # goes into the image that builds the image, where none can be pulled
 )
 
@@ -123,6 +126,8 @@ if [[ " ${missing[*]} " == *" postgresql "* ]]; then
     echo 'create_main_cluster = false' >"$only_programs"
     trap 'rm -f "$only_programs"' EXIT
 fi
+# With this file, the package starts no SSH server on the machine.
+if [[ " ${missing[*]} " == *" openssh-server "* ]]; then install -D -m 644 /dev/null /etc/ssh/sshd_not_to_be_run; fi
 apt-get -o DPkg::Lock::Timeout=300 update -q </dev/null
 apt-get -o DPkg::Lock::Timeout=300 install -qy --no-install-recommends "${missing[@]}" libc6-dev </dev/null
 # The tests start their own servers.

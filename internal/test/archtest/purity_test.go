@@ -20,7 +20,7 @@ import (
 
 // corePackages are pure: they compute outputs from state, time and input. A run can be replayed
 // from its inputs only if they do no I/O and use no clock, goroutine or unseeded randomness.
-var corePackages = []string{"wire", "internal/locks", "internal/replica", "internal/quorum", "internal/base/membership", "client/internal/hold", "cmd/holdfast/internal/supervise"}
+var corePackages = []string{"wire", "internal/locks", "internal/replica", "internal/quorum", "internal/base/membership", "client/internal/hold", "cmd/holdfast/internal/supervise", "cmd/holdfast/internal/rollout"}
 
 // allowedLibraries are what the core may import besides the standard library. The Raft library is
 // deterministic too, provided that RawNode is used and only leaders are ticked; the Raft simulation

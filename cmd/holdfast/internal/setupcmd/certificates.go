@@ -9,6 +9,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"net"
+	"slices"
 	"time"
 )
 
@@ -50,33 +51,45 @@ func newAuthority(now time.Time) (authority, pair, error) {
 	return authority{cert, key}, pair{encode("CERTIFICATE", der), keyPEM}, err
 }
 
-func (ca authority) newNodePair(n node, now time.Time) (pair, error) {
+// newNodePair returns a key and a certificate for the node's host and for further names.
+func (ca authority) newNodePair(n node, names []string, now time.Time) (pair, error) {
 	key, keyPEM, err := newKey()
 	if err != nil {
 		return pair{}, err
 	}
 	identity := &x509.Certificate{Subject: pkix.Name{CommonName: n.name}, PublicKey: key.Public()}
-	if ip := net.ParseIP(n.host); ip != nil {
-		identity.IPAddresses = []net.IP{ip}
-	} else {
-		identity.DNSNames = []string{n.host}
-	}
-	cert, err := ca.issue(identity, now)
+	cert, err := ca.issue(identity, append([]string{n.host}, names...), now)
 	return pair{cert, keyPEM}, err
 }
 
-// issue returns a node certificate with the subject, the hosts and the public key of identity.
-func (ca authority) issue(identity *x509.Certificate, now time.Time) (string, error) {
+// namesOf returns the DNS names and IP addresses that a certificate is valid for.
+func namesOf(cert *x509.Certificate) []string {
+	names := slices.Clone(cert.DNSNames)
+	for _, ip := range cert.IPAddresses {
+		names = append(names, ip.String())
+	}
+	return names
+}
+
+// issue returns a node certificate for names, with the subject and the public key of identity.
+func (ca authority) issue(identity *x509.Certificate, names []string, now time.Time) (string, error) {
 	template := &x509.Certificate{
-		Subject:     identity.Subject,
-		DNSNames:    identity.DNSNames,
-		IPAddresses: identity.IPAddresses,
-		NotBefore:   now.Add(-backdating),
-		NotAfter:    ca.nodeExpiry(now),
-		KeyUsage:    x509.KeyUsageDigitalSignature,
+		Subject:   identity.Subject,
+		NotBefore: now.Add(-backdating),
+		NotAfter:  ca.nodeExpiry(now),
+		KeyUsage:  x509.KeyUsageDigitalSignature,
 		// With mutual TLS, a node also presents its certificate as a client of its peers.
 		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 		BasicConstraintsValid: true,
+	}
+	for i, name := range names {
+		switch ip := net.ParseIP(name); {
+		case slices.Contains(names[:i], name):
+		case ip != nil:
+			template.IPAddresses = append(template.IPAddresses, ip)
+		default:
+			template.DNSNames = append(template.DNSNames, name)
+		}
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, ca.cert, identity.PublicKey, ca.key)
 	return encode("CERTIFICATE", der), err

@@ -4,9 +4,13 @@ import (
 	"crypto/rand"
 	"fmt"
 	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
+	"holdfast/cmd/holdfast/internal/clusterdir"
+	"holdfast/cmd/holdfast/internal/rollout"
 	"holdfast/internal/auth"
 	"holdfast/internal/base/explain"
 	"holdfast/internal/base/parse"
@@ -16,21 +20,22 @@ import (
 const (
 	caCertFile     = "ca.crt"
 	caKeyFile      = "ca.key"
-	secretFile     = "cluster-secret"
-	tokensFile     = "tokens"
-	adminTokenFile = "admin.token"
+	secretFile     = rollout.SecretFile
+	tokensFile     = rollout.TokensFile
+	adminTokenFile = clusterdir.AdminTokenFile
 	adminEnvFile   = "admin.env"
 	nodeCertFile   = "node.crt"
 	nodeKeyFile    = "node.key"
 )
 
 // clusterFiles are the files beside the nodes' folders.
-var clusterFiles = []string{caCertFile, caKeyFile, secretFile, tokensFile, adminTokenFile, adminEnvFile}
+var clusterFiles = []string{caCertFile, caKeyFile, secretFile, tokensFile, adminTokenFile, adminEnvFile, clusterdir.RevisionsFile}
 
 // cluster describes a new cluster. dir is absolute.
 type cluster struct {
 	dir      string
 	nodes    []node
+	names    []string // further names of every node's certificate
 	maxLease time.Duration
 }
 
@@ -55,13 +60,13 @@ func (c cluster) files(now time.Time) ([]file, error) {
 		{adminEnvFile, c.adminEnv(), private},
 	}
 	for _, n := range c.nodes {
-		pair, err := ca.newNodePair(n, now)
+		pair, err := ca.newNodePair(n, c.names, now)
 		if err != nil {
 			return nil, err
 		}
 		files = append(files,
 			file{n.name, "", folder},
-			file{filepath.Join(n.name, "env"), c.nodeEnv(n), private},
+			file{filepath.Join(n.name, rollout.EnvFile), c.nodeEnv(n), private},
 			file{filepath.Join(n.name, caCertFile), caPair.cert, public},
 			file{filepath.Join(n.name, nodeCertFile), pair.cert, public},
 			file{filepath.Join(n.name, nodeKeyFile), pair.key, private},
@@ -91,17 +96,19 @@ HOLDFAST_HTTP_ADDR=:7621
 HOLDFAST_HTTP_STANDBY=forward
 
 HOLDFAST_TOKENS_FILE=/etc/holdfast/tokens
+# A client can release and extend only the locks that it has acquired.
+HOLDFAST_OWNER_ONLY=true
 HOLDFAST_TLS_CERT=/etc/holdfast/node.crt
 HOLDFAST_TLS_KEY=/etc/holdfast/node.key
 HOLDFAST_TLS_CA=/etc/holdfast/ca.crt
 `
 
 func (c cluster) nodeEnv(self node) string {
-	var peers []string
+	var peers rollout.Peers
 	for _, n := range c.nodes {
-		peers = append(peers, fmt.Sprintf("%s=https://%s:%d", n.name, n.bracketedHost(), parse.HTTPPort))
+		peers = append(peers, n.peer("https", strconv.Itoa(parse.HTTPPort)))
 	}
-	return fmt.Sprintf(nodeEnvFormat, self.name, strings.Join(peers, ","), explain.ShortDuration(c.maxLease))
+	return fmt.Sprintf(nodeEnvFormat, self.name, peers, explain.ShortDuration(c.maxLease))
 }
 
 const adminEnvFormat = `# For the operator's shell: . ./admin.env
@@ -112,10 +119,24 @@ export HOLDFAST_AUTH_TOKEN_FILE=%s
 `
 
 func (c cluster) adminEnv() string {
+	return fmt.Sprintf(adminEnvFormat, addresses(c.nodes), quote(filepath.Join(c.dir, caCertFile)), quote(filepath.Join(c.dir, adminTokenFile)))
+}
+
+// addresses returns the value of HOLDFAST_ADDRS, for a shell.
+func addresses(nodes []node) string {
 	var hosts []string
-	for _, n := range c.nodes {
+	for _, n := range nodes {
 		hosts = append(hosts, n.bracketedHost())
 	}
-	return fmt.Sprintf(adminEnvFormat, quote(strings.Join(hosts, ",")),
-		quote(filepath.Join(c.dir, caCertFile)), quote(filepath.Join(c.dir, adminTokenFile)))
+	return quote(strings.Join(hosts, ","))
+}
+
+var plainWordPattern = regexp.MustCompile(`^[\w@:,./-]+$`)
+
+// quote returns text as one word of a POSIX shell.
+func quote(text string) string {
+	if plainWordPattern.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

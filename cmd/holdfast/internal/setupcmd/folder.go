@@ -1,6 +1,7 @@
 package setupcmd
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -31,7 +32,7 @@ func createFolder(dir string, files []file) error {
 	case err != nil:
 		return err
 	case len(entries) > 0:
-		return fmt.Errorf("%s is not empty; name a new folder, or to renew a cluster's certificates run: holdfast setup %s --renew", dir, quote(dir))
+		return fmt.Errorf("%s is not empty; name a new folder, or change a cluster's with --add, --remove or --renew", dir)
 	}
 	if err := createAll(dir, files); err != nil {
 		return err
@@ -48,6 +49,24 @@ func createAll(dir string, files []file) error {
 	for i, f := range files {
 		if err := f.create(dir); err != nil {
 			removeAll(dir, files[:i])
+			return err
+		}
+	}
+	return nil
+}
+
+// replaceAll replaces files that exist, once the new content of all has been written.
+func replaceAll(dir string, files []file) error {
+	drafts := slices.Clone(files)
+	for i := range drafts {
+		drafts[i].path += ".new-" + rand.Text()
+	}
+	if err := createAll(dir, drafts); err != nil {
+		return err
+	}
+	defer removeAll(dir, drafts)
+	for i, f := range files {
+		if err := os.Rename(filepath.Join(dir, drafts[i].path), filepath.Join(dir, f.path)); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/cmd/holdfast/internal/rollout"
 	"holdfast/internal/base/parse"
 )
 
@@ -40,8 +41,12 @@ func (n node) isLoopback() bool {
 	return ip.IsLoopback() || n.host == "localhost"
 }
 
-// parseNodes reads NAME=HOST arguments.
-func parseNodes(args []string) (nodes []node, err error) {
+func (n node) peer(scheme, port string) rollout.Peer {
+	return rollout.Peer{Name: n.name, Scheme: scheme, Host: n.host, Port: port}
+}
+
+// appendNodes appends the nodes of NAME=HOST arguments.
+func appendNodes(nodes []node, args []string) ([]node, error) {
 	for _, arg := range args {
 		n, err := parseNode(arg)
 		if err != nil {
@@ -59,15 +64,17 @@ func parseNodes(args []string) (nodes []node, err error) {
 		}
 		nodes = append(nodes, n)
 	}
-	switch {
-	case len(nodes) == 0:
-		return nil, errors.New("NAME=HOST is missing: name the nodes of a new cluster, or add --renew for new certificates")
-	case len(nodes) < minNodes:
-		return nil, fmt.Errorf("a cluster needs at least %d nodes to tolerate a failure, not %d", minNodes, len(nodes))
-	case len(nodes) > maxNodes:
-		return nil, fmt.Errorf("a cluster has at most %d nodes, not %d", maxNodes, len(nodes))
-	}
 	return nodes, nil
+}
+
+func checkSize(nodes int) error {
+	switch {
+	case nodes < minNodes:
+		return fmt.Errorf("a cluster needs at least %d nodes to tolerate a failure, not %d", minNodes, nodes)
+	case nodes > maxNodes:
+		return fmt.Errorf("a cluster has at most %d nodes, not %d", maxNodes, nodes)
+	}
+	return nil
 }
 
 func parseNode(arg string) (node, error) {

@@ -1,5 +1,5 @@
 // Package setupcmd has the command setup, which writes the certificates, secrets and settings of a
-// new cluster, and renews its certificates. It opens no connection.
+// new cluster, changes its members, and renews its certificates. It opens no connection.
 package setupcmd
 
 import (
@@ -12,61 +12,92 @@ import (
 	"github.com/spf13/cobra"
 
 	"holdfast/cmd/holdfast/internal/cli"
+	"holdfast/cmd/holdfast/internal/clusterdir"
 	"holdfast/internal/base/explain"
 )
 
 // defaultLease is the server's default lease, which the maximum must allow.
 const defaultLease = 30 * time.Second
 
+// setup is one run of the command.
+type setup struct {
+	app        *cli.App
+	dir        string   // as it was given
+	nodes      []string // NAME=HOST
+	add, renew bool
+	remove     []string
+	names      []string // further names for the certificates
+	maxLease   time.Duration
+}
+
 // New returns the command setup.
 func New(a *cli.App) *cobra.Command {
-	var renew bool
-	var maxLease time.Duration
+	s := &setup{app: a}
 	cmd := &cobra.Command{
 		Use:   "setup DIR NAME=HOST NAME=HOST NAME=HOST...",
-		Short: "Create the certificates, secrets and settings of a cluster",
-		Long: `Create the files of a cluster in Raft mode, with TLS and auth tokens, and print
-the commands that install them. It needs no server and opens no connection.
+		Short: "Create or change the folder that describes a cluster",
+		Long: `Create the files of a cluster in Raft mode, with TLS and auth tokens, or change
+its members or certificates. It changes only DIR; holdfast apply then makes the
+nodes match it.
 
-DIR must be new or empty. It gets a CA, the list of auth tokens, an admin token,
-admin.env for your shell, and a folder for each node's /etc/holdfast. Keep it
-where you keep secrets.
+For a new cluster, DIR must be new or empty. It gets a CA, the list of auth tokens,
+an admin token, admin.env for your shell, and a folder for each node's
+/etc/holdfast. Keep it where you keep secrets.
 
 Name 3 to 8 nodes, the preferred active node first. HOST is the DNS name or IP
-address at which clients and the other nodes reach it. For other settings, edit
-the env file in each node's folder.`,
+address at which clients, the other nodes and your ssh reach it. For other
+settings, edit the env file in each node's folder.`,
 		Example: `  holdfast setup cluster n1=n1.example n2=n2.example n3=n3.example
+  holdfast setup cluster --add n4=n4.example n5=n5.example
+  holdfast setup cluster --remove n2
   holdfast setup cluster --renew  # the node certificates last a year`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 || args[0] == "" || looksLikeNode(args[0]) {
-				return cli.UsageError(cmd, errors.New("DIR is missing: name the folder first"))
-			}
-			dir, err := filepath.Abs(args[0])
-			if err != nil {
-				return err
-			}
-			if renew && (len(args) > 1 || cmd.Flags().Changed("max-lease")) {
-				return cli.UsageError(cmd, errors.New("--renew takes only DIR, and changes no node or setting; for a new cluster, leave it out"))
-			}
-			if renew {
-				return runRenew(a, dir)
-			}
-			if maxLease < defaultLease || maxLease > cli.MaxDuration {
-				return cli.UsageError(cmd, fmt.Errorf("--max-lease: %s; must be %s to %s",
-					explain.ShortDuration(maxLease), defaultLease, explain.ShortDuration(cli.MaxDuration)))
-			}
-			nodes, err := parseNodes(args[1:])
-			if err != nil {
+			if err := s.readArguments(args, cmd.Flags().Changed("max-lease")); err != nil {
 				return cli.UsageError(cmd, err)
 			}
-			return runCreate(a, cluster{dir: dir, nodes: nodes, maxLease: maxLease})
+			switch {
+			case s.renew:
+				return s.runRenew()
+			case s.add || len(s.remove) > 0:
+				return s.runChange()
+			}
+			return s.runCreate(cmd)
 		},
 	}
 	flags := cmd.Flags()
-	flags.DurationVar(&maxLease, "max-lease", time.Hour,
+	flags.DurationVar(&s.maxLease, "max-lease", time.Hour,
 		"longest lease that a client may ask for; if most nodes\nlose their disks, no lock can be granted for this long")
-	flags.BoolVar(&renew, "renew", false, "issue new node certificates from the CA in DIR, and\nchange nothing else")
+	flags.BoolVar(&s.add, "add", false, "add the nodes NAME=HOST to the cluster in DIR")
+	flags.StringSliceVar(&s.remove, "remove", nil, "remove the nodes with these `names`, and delete their folders")
+	flags.BoolVar(&s.renew, "renew", false, "issue new node certificates from the CA in DIR")
+	flags.StringSliceVar(&s.names, "tls-san", nil, "further `hosts` for the certificates, such as a load\nbalancer's; renewed and added certificates keep them")
 	return cmd
+}
+
+func (s *setup) readArguments(args []string, hasMaxLease bool) (err error) {
+	if len(args) == 0 || args[0] == "" || looksLikeNode(args[0]) {
+		return errors.New("DIR is missing: name the folder first")
+	}
+	s.dir, s.nodes = args[0], args[1:]
+	changesMembers := s.add || len(s.remove) > 0
+	switch {
+	case s.renew && (len(s.nodes) > 0 || hasMaxLease || changesMembers):
+		return errors.New("--renew takes only DIR, and changes no node or setting; for a new cluster, leave it out")
+	case changesMembers && hasMaxLease:
+		return errors.New("--max-lease is for a new cluster; to change it, edit each node's env")
+	case changesMembers && !s.add && (len(s.nodes) > 0 || len(s.names) > 0):
+		return errors.New("--remove takes only names, separated by commas")
+	case len(s.nodes) == 0 && !s.renew && (s.add || !changesMembers):
+		return errors.New("NAME=HOST is missing: name the new nodes, or add --remove or --renew")
+	case s.maxLease < defaultLease || s.maxLease > cli.MaxDuration:
+		return fmt.Errorf("--max-lease: %s; must be %s to %s", explain.ShortDuration(s.maxLease), defaultLease, explain.ShortDuration(cli.MaxDuration))
+	}
+	for i, name := range s.names {
+		if s.names[i], err = parseHost(strings.TrimSpace(name)); err != nil {
+			return fmt.Errorf("--tls-san: %w", err)
+		}
+	}
+	return nil
 }
 
 // looksLikeNode reports whether arg is NAME=HOST rather than a path.
@@ -75,29 +106,87 @@ func looksLikeNode(arg string) bool {
 	return found && nodeNamePattern.MatchString(name)
 }
 
-func runCreate(a *cli.App, c cluster) error {
-	files, err := c.files(time.Now())
-	if err != nil {
-		return err
+// report says what has been done, and how to take it to the nodes.
+func (s *setup) report(done, applyFlags string) {
+	if !s.app.Quiet {
+		s.app.PrintStderr("%s. Next: holdfast apply %s%s\n", done, quote(s.dir), applyFlags)
 	}
-	if err := createFolder(c.dir, files); err != nil {
-		return err
-	}
-	if !a.Quiet {
-		a.PrintStderr("Created %s. Install the package on each node, then run:\n\n", c.dir)
-	}
-	_, err = fmt.Fprint(a.Stdout, installCommands(c))
-	return err
 }
 
-func runRenew(a *cli.App, dir string) error {
-	nodes, expiry, err := renewCertificates(dir, time.Now())
+func (s *setup) runCreate(cmd *cobra.Command) error {
+	nodes, err := appendNodes(nil, s.nodes)
+	if err == nil {
+		err = checkSize(len(nodes))
+	}
 	if err != nil {
-		return fmt.Errorf("--renew: %w", err)
+		return cli.UsageError(cmd, err)
 	}
-	if !a.Quiet {
-		a.PrintStderr("The new certificates last until %s. Copy them; each node loads its own within five seconds:\n\n", expiry.Format(time.DateOnly))
+	dir, err := filepath.Abs(s.dir)
+	if err != nil {
+		return err
 	}
-	_, err = fmt.Fprint(a.Stdout, renewCommands(dir, nodes))
-	return err
+	files, err := cluster{dir: dir, nodes: nodes, names: s.names, maxLease: s.maxLease}.files(time.Now())
+	if err != nil {
+		return err
+	}
+	if err := createFolder(dir, files); err != nil {
+		return err
+	}
+	s.report("Created "+dir, " --package FILE")
+	return nil
+}
+
+func (s *setup) runChange() error {
+	folder, err := clusterdir.Read(s.dir)
+	if err != nil {
+		return err
+	}
+	change, err := newMemberChange(s.dir, folder, s.nodes, s.remove)
+	if err != nil {
+		return err
+	}
+	var newFolders []file
+	applyFlags := ""
+	if s.add {
+		ca, err := s.openAuthority()
+		if err != nil {
+			return err
+		}
+		if newFolders, err = change.newFolders(ca, s.names, time.Now()); err != nil {
+			return err
+		}
+		applyFlags = " --package FILE"
+	}
+	if err := change.write(newFolders); err != nil {
+		return err
+	}
+	s.report(fmt.Sprintf("The folder has %d nodes now", len(change.nodes)), applyFlags)
+	return nil
+}
+
+func (s *setup) runRenew() error {
+	folder, err := clusterdir.Read(s.dir)
+	if err != nil {
+		return err
+	}
+	ca, err := s.openAuthority()
+	if err != nil {
+		return err
+	}
+	now := time.Now()
+	if err := renewCertificates(s.dir, folder.Peers(), ca, s.names, now); err != nil {
+		return err
+	}
+	s.report("The new certificates last until "+ca.nodeExpiry(now).Format(time.DateOnly), "")
+	return nil
+}
+
+// openAuthority returns the folder's CA, and warns if its end shortens the certificates that it issues.
+func (s *setup) openAuthority() (authority, error) {
+	ca, err := readAuthority(s.dir, time.Now())
+	if err == nil && ca.nodeExpiry(time.Now()).Equal(ca.cert.NotAfter) {
+		s.app.Warn("the CA ends on %s, and so do the new certificates; before then, follow docs/running/security.md#if-you-change-the-ca",
+			ca.cert.NotAfter.Format(time.DateOnly))
+	}
+	return ca, err
 }

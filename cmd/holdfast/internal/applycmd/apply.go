@@ -1,0 +1,86 @@
+// Package applycmd has the command apply, which makes a cluster's nodes match its folder. Package
+// rollout plans the steps, and node.sh takes them on each machine, through the operator's ssh.
+package applycmd
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"holdfast/cmd/holdfast/internal/cli"
+	"holdfast/cmd/holdfast/internal/clusterdir"
+	"holdfast/cmd/holdfast/internal/rollout"
+	"holdfast/internal/base/parse"
+)
+
+const maxPackageBytes = 256 << 20
+
+// New returns the command apply.
+func New(a *cli.App) *cobra.Command {
+	r := &run{app: a, machines: map[string]*machine{}, done: map[string]bool{}}
+	var user, pkg string
+	cmd := &cobra.Command{
+		Use:   "apply DIR",
+		Short: "Make the nodes match a cluster's folder",
+		Long: `Make the nodes match the folder that holdfast setup has written: install the
+files that differ, and start, reload or restart each node as its change needs.
+Nodes restart one at a time, each once the cluster can do without it.
+
+It logs in to each host in HOLDFAST_PEERS with your ssh and its configuration,
+and needs root or sudo without a password there. It stops at the first failure,
+or after waiting 2 minutes for a step. You can interrupt it and run it again.
+
+Exit codes: 0 the nodes match the folder, or --dry-run has a plan; 125 the change
+is refused, a node cannot be reached, or a step has failed.`,
+		Example: `  holdfast apply cluster --user root --dry-run
+  holdfast apply cluster --package holdfast_0.3.0_amd64.deb`,
+		Args: cli.ExactArgs("DIR"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := r.readFolder(args[0]); err != nil {
+				return err
+			}
+			if cmd.Flags().Changed("package") {
+				if err := r.readPackage(pkg); err != nil {
+					return fmt.Errorf("--package: %w", err)
+				}
+			}
+			r.dial = func(host string) connection { return newSession(cmd.Context(), user, host) }
+			defer r.close()
+			cli.CatchSIGPIPE()
+			return r.apply(cmd.Context())
+		},
+	}
+	flags := cmd.Flags()
+	flags.BoolVar(&r.dryRun, "dry-run", false, "print the plan, and change nothing")
+	flags.StringVar(&user, "user", "", "`login` on the nodes (default: that of your ssh configuration)")
+	flags.StringVar(&pkg, "package", "", "also install this .deb or .rpm `file`: on a new machine,\nor for an upgrade or a rollback")
+	flags.BoolVar(&r.state.RaiseVersion, "raise-cluster-version", false, "let the cluster version rise after an upgrade; a rollback\nthen loses all locks")
+	flags.BoolVar(&r.state.TakeOver, "take-over", false, "apply DIR although another copy of it was applied since")
+	return cmd
+}
+
+func (r *run) readFolder(dir string) (err error) {
+	r.dir = dir
+	if r.state.Folder, err = clusterdir.Read(dir); err != nil {
+		return err
+	}
+	secret, err := clusterdir.ReadFile(dir, rollout.SecretFile)
+	if err == nil && !slices.Equal(parse.List(secret), r.state.Folder.Nodes[0].Secrets()) {
+		r.app.Warn("%s differs from the copies in the nodes' folders, and only those are installed", filepath.Join(dir, rollout.SecretFile))
+	}
+	r.adminToken, err = clusterdir.ReadFile(dir, clusterdir.AdminTokenFile)
+	return err
+}
+
+func (r *run) readPackage(path string) error {
+	extension := filepath.Ext(path)
+	if extension != ".deb" && extension != ".rpm" {
+		return errors.New("must be a .deb or .rpm file")
+	}
+	content, err := parse.ReadFile(path, maxPackageBytes)
+	r.pkg = map[string]string{"package" + extension: string(content)}
+	return err
+}

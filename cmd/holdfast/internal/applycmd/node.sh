@@ -1,0 +1,181 @@
+# shellcheck shell=sh
+# The side of holdfast apply that runs on a node, as root. It defines functions for the requests that follow on standard input.
+# Every value in a request is in base64, so that none can become shell syntax.
+PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+umask 022
+# A request that has begun is completed, also if the connection ends.
+trap '' HUP PIPE
+etc=/etc/holdfast
+# Not in /run or /tmp, which may forbid the package's program to run.
+work=$(mktemp -d /var/lib/holdfast-apply.XXXXXX) || exit
+trap 'rm -rf "$work"' EXIT
+mkdir "$work/in"
+
+decode() { printf %s "$1" | base64 -d; }
+encode() { base64 -w 0; }
+is() { if "$@" >/dev/null 2>&1; then echo true; else echo false; fi; }
+service_property() { systemctl show --value --property "$1" holdfastd; }
+
+# put NAME CONTENT stores a file for the next action.
+put() { decode "$2" >"$work/in/$(decode "$1")"; }
+
+# run ACTION ARGUMENT... replies with one line: a marker, the exit code, the output and the errors.
+run() {
+    for argument; do
+        shift
+        set -- "$@" "$(decode "$argument")"
+    done
+    flock 9
+    if ! cd "$work"; then
+        echo holdfast-apply superseded
+        exit
+    fi
+    (
+        set -e
+        "$@"
+    ) </dev/null >out 2>err
+    code=$?
+    rm -rf in
+    mkdir in
+    echo "holdfast-apply $code :$(encode <out) :$(encode <err)"
+} 9>/run/holdfast-apply.lock
+
+# claim ends every earlier run's access, so that two runs never stop two nodes at once.
+claim() {
+    for other in /var/lib/holdfast-apply.*; do [ "$other" = "$work" ] || rm -rf "$other"; done
+}
+
+# unpack_package extracts the package without installing it, so that its program can check the settings.
+unpack_package() {
+    mv in/package.* .
+    if [ -e package.deb ]; then
+        dpkg-deb --extract package.deb package
+    else
+        rpm --install --root "$work/package" --nodeps --noscripts package.rpm
+    fi
+    package/usr/bin/holdfastd --version
+}
+
+is_package_installed() { cmp -s package/usr/bin/holdfastd "$(command -v holdfastd)"; }
+
+# highest_version PROGRAM prints the cluster version that it supports, or 0 if it does not exist.
+highest_version() {
+    version=$(env -i PATH="$PATH" "$1" --check-config 2>/dev/null | sed -n 's/^HOLDFAST_MAX_CLUSTER_VERSION *\([0-9]*\) .*/\1/p')
+    echo "${version:-0}"
+}
+
+# mark_pending ACTION records that the running process needs it. The next process has another invocation ID.
+mark_pending() { service_property InvocationID >"/run/holdfast-apply.$1"; }
+is_pending() { is_running && [ "$(cat "/run/holdfast-apply.$1")" = "$(service_property InvocationID)" ]; }
+is_running() { systemctl is-active --quiet holdfastd; }
+needs_restart() { is_pending restart || readlink "/proc/$(service_property MainPID)/exe" | grep -q ' (deleted)$'; }
+
+# has_data NAME DIR reports whether NAME is in DIR, or in the data directory of the machine's own settings.
+has_data() {
+    configured=$(sed -n 's/^HOLDFAST_DATA_DIR=//p' "$etc/env" | tr -d "\"'\r" | tail -n 1)
+    [ -e "$2/$1" ] || [ -e "${configured:-/var/lib/holdfast}/$1" ]
+}
+
+# report DATA_DIR prints the machine's state as JSON.
+report() {
+    service_property LoadState >/dev/null # fails without systemd
+    packaged=0
+    is_package_installed || packaged=$(highest_version package/usr/bin/holdfastd)
+    printf '{"Files": [{}'
+    for file in "$etc"/*; do
+        [ ! -f "$file" ] || printf ', {"Name": "%s", "Content": "%s"}' "$(printf %s "${file##*/}" | encode)" "$(head -c 4M "$file" | encode)"
+    done
+    echo "], \"HasLog\": $(is has_data raft-member "$1"), \"HasJournal\": $(is has_data journal "$1"),
+        \"Running\": $(is is_running), \"Enabled\": $(is systemctl is-enabled holdfastd),
+        \"NeedsReload\": $(is is_pending reload), \"NeedsRestart\": $(is needs_restart),
+        \"Installed\": $(highest_version holdfastd), \"Packaged\": $packaged}"
+}
+
+# validate checks the files that were put, with the program that will read them.
+validate() {
+    program=holdfastd
+    [ ! -e package ] || program=$work/package/usr/bin/holdfastd
+    rm -rf staged
+    mkdir staged
+    [ ! -d "$etc" ] || cp -RL "$etc/." staged
+    cp -R in/. staged
+    sed "s|$etc/|$work/staged/|g" in/env >staged/env
+    if ! { "$program" check-env --config in/env && env -i STATE_DIRECTORY=/var/lib/holdfast "$(command -v "$program")" --config staged/env --check-config; } >/dev/null 2>problems; then
+        sed -E "s#($work/)?(staged|in)/##g" problems >&2
+        return 1
+    fi
+}
+
+install_package() {
+    mark_pending restart
+    if [ -e package.deb ]; then
+        dpkg --install --force-confold package.deb
+    else
+        rpm --upgrade --oldpackage --replacepkgs package.rpm
+    fi
+    is_package_installed || { echo "$(command -v holdfastd) hides the program of the package" >&2 && false; }
+}
+
+# copy_files DIR NAME... replaces files in /etc/holdfast, each atomically.
+copy_files() {
+    from=$1
+    shift
+    [ -d "$etc" ] || install -d -m 750 -g holdfast "$etc"
+    for name; do
+        if [ -e "$from/$name" ]; then
+            install -m 640 -g holdfast "$from/$name" "$etc/.new"
+            sync "$etc/.new"
+            mv "$etc/.new" "$etc/$name"
+        fi
+    done
+    sync "$etc"
+}
+
+# restore puts back the files that the last install_files has replaced.
+restore() {
+    for file in backup/*; do [ ! -e "$file" ] || copy_files backup "${file#backup/}"; done
+}
+
+# install_files ACTION WITH_PACKAGE NAME... installs those of the files that were put. ACTION must follow.
+install_files() {
+    action=$1 with_package=$2
+    shift 2
+    validate
+    [ "$with_package" = false ] || install_package
+    rm -rf backup
+    mkdir backup
+    for name; do [ ! -e "$etc/$name" ] || cp "$etc/$name" backup; done
+    mark_pending "$action"
+    copy_files in revision "$@"
+    # New settings follow with a restart, and the service is checked then.
+    cmp -s in/env "$etc/env" || return 0
+    holdfastd check-service >/dev/null || { restore && false; }
+}
+
+reload() {
+    if is_running; then systemctl reload holdfastd || { show_log && restore && false; }; fi
+    rm /run/holdfast-apply.reload
+}
+
+# restart also starts. If that fails, a node that was running starts again with its previous files.
+restart() {
+    was_running=$(is is_running)
+    systemctl enable --quiet holdfastd
+    if systemctl restart holdfastd; then return; fi
+    show_log
+    if "$was_running"; then
+        restore
+        systemctl restart holdfastd
+    fi
+    return 1
+}
+
+show_log() { journalctl --unit holdfastd --lines 10 --output cat --quiet >&2 || true; }
+
+stop() {
+    copy_files in revision
+    systemctl disable --quiet --now holdfastd
+}
+
+# cli ARGUMENT... runs holdfast with the auth token that was put.
+cli() { env -i PATH="$PATH" holdfast "$@" --auth-token-file in/admin.token; }

@@ -1,0 +1,156 @@
+package applycmd
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"holdfast/cmd/holdfast/internal/clusterdir"
+	"holdfast/cmd/holdfast/internal/rollout"
+)
+
+// revisionFile is in /etc/holdfast. It has the revision of the last run that changed the machine.
+const revisionFile = "revision"
+
+// machine is a node's machine, as this run has it.
+type machine struct {
+	conn    connection
+	dataDir string
+	lost    error // why conn is unusable
+}
+
+// do runs a request, and returns its output if it succeeds.
+func (m *machine) do(files map[string]string, args ...string) (string, error) {
+	if m.lost != nil {
+		return "", m.lost
+	}
+	r, err := m.conn.run(request{args, files})
+	if err != nil {
+		m.lost = err
+		return "", err
+	}
+	if r.code != 0 {
+		return r.stdout, errors.New(cmp.Or(r.stderr, fmt.Sprintf("%s has failed with exit code %d", args[0], r.code)))
+	}
+	return r.stdout, nil
+}
+
+// connect logs in to those of peers that are new to this run: one after the other, because ssh may ask questions.
+func (r *run) connect(peers rollout.Peers) error {
+	for _, peer := range peers {
+		if r.machines[peer.Name] != nil {
+			continue
+		}
+		i := r.state.Folder.Peers().Index(peer.Name)
+		m := &machine{conn: r.dial(peer.Host), dataDir: r.state.Folder.Nodes[max(i, 0)].DataDir()}
+		r.machines[peer.Name] = m
+		greeting := "claim"
+		if r.dryRun {
+			greeting = "true"
+		}
+		if _, m.lost = m.do(nil, greeting); m.lost != nil && i < 0 {
+			r.app.Warn("%s cannot be reached. If it returns, run systemctl disable --now holdfastd there: %v", peer.Name, m.lost)
+		}
+		if m.lost == nil && i >= 0 && r.pkg != nil {
+			if _, err := m.do(r.pkg, "unpack_package"); err != nil {
+				return fmt.Errorf("%s cannot use the package: %w", peer.Name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// observe replaces the state's machines and view with what they are now.
+func (r *run) observe() error {
+	r.state.Machines = map[string]rollout.Machine{}
+	if err := r.observeMachines(r.state.Folder.Peers()); err != nil {
+		return err
+	}
+	if err := r.observeMachines(r.state.Leavers()); err != nil {
+		return err
+	}
+	r.observeCluster()
+	return nil
+}
+
+func (r *run) observeMachines(peers rollout.Peers) error {
+	if err := r.connect(peers); err != nil {
+		return err
+	}
+	reports := make([]rollout.Machine, len(peers))
+	var wg sync.WaitGroup
+	for i, peer := range peers {
+		wg.Go(func() { reports[i] = r.machines[peer.Name].report() })
+	}
+	wg.Wait()
+	for i, peer := range peers {
+		if errors.Is(r.machines[peer.Name].lost, errSuperseded) {
+			return errSuperseded
+		}
+		r.state.Machines[peer.Name] = reports[i]
+	}
+	return nil
+}
+
+func (m *machine) report() rollout.Machine {
+	var report struct {
+		rollout.Machine
+		Files []struct{ Name, Content []byte }
+	}
+	text, err := m.do(nil, "report", m.dataDir)
+	if err == nil {
+		err = json.Unmarshal([]byte(text), &report)
+	}
+	if err != nil {
+		return rollout.Machine{Unreachable: err.Error()}
+	}
+	files := map[string]string{}
+	for _, f := range report.Files {
+		files[string(f.Name)] = string(f.Content)
+	}
+	report.Revision = files[revisionFile]
+	delete(files, revisionFile)
+	report.Config, _ = rollout.NewConfig(files) // the plan repairs invalid settings
+	return report.Machine
+}
+
+// observeCluster asks the running nodes for the status, until one reaches the active node.
+func (r *run) observeCluster() {
+	r.state.View = nil
+	for _, peer := range r.state.Folder.Peers() {
+		// A machine of another cluster must not get the admin's token.
+		if m := r.state.Machines[peer.Name]; !m.Running || len(m.Config.Peers) == 0 || !r.state.Folder.Owns(m) {
+			continue
+		}
+		r.informant = peer.Name
+		var view rollout.View
+		if text, err := r.cli("status", "--output", "json"); err == nil && json.Unmarshal([]byte(text), &view) == nil {
+			r.state.View = &view
+			return
+		}
+	}
+}
+
+// cli runs holdfast on the informant's machine, with that node's addresses and certificates.
+func (r *run) cli(args ...string) (string, error) {
+	if r.informant == "" {
+		return "", errors.New("no node is running")
+	}
+	config := r.state.Machines[r.informant].Config
+	var urls []string
+	for _, peer := range config.Peers {
+		urls = append(urls, peer.URL()+path.Join("/", config.Settings["HOLDFAST_BASE_PATH"]))
+	}
+	args = slices.Concat([]string{"cli"}, args, []string{"--http", strings.Join(urls, ",")})
+	for flag, setting := range map[string]string{"--tls-ca": "HOLDFAST_TLS_CA", "--tls-cert": "HOLDFAST_TLS_CERT", "--tls-key": "HOLDFAST_TLS_KEY"} {
+		if file := config.Settings[setting]; file != "" {
+			args = append(args, flag, file)
+		}
+	}
+	return r.machines[r.informant].do(map[string]string{clusterdir.AdminTokenFile: r.adminToken}, args...)
+}

@@ -1,0 +1,149 @@
+package applycmd
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	_ "embed"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"strconv"
+	"strings"
+	"time"
+)
+
+//go:embed node.sh
+var nodeScript string
+
+// remoteCommand becomes root, and then runs each request on its input, which follows a line with its size.
+const remoteCommand = `sh -c 'test "$(id -u)" = 0 || exec sudo -n sh -c "$0"; eval "$0"' 'while read -r size; do eval "$(head -c "$size")"; done'`
+
+const (
+	// requestTimeout allows for a passphrase, a package on a slow link, and a node that is slow to stop.
+	requestTimeout = 5 * time.Minute
+	maxReplyBytes  = 64 << 20
+)
+
+var errSuperseded = errors.New("another run of holdfast apply has started, so this one ends")
+
+// request is an action of node.sh with its arguments, and the files that it reads.
+type request struct {
+	args  []string
+	files map[string]string
+}
+
+// reply is the result of an action.
+type reply struct {
+	code           int
+	stdout, stderr string
+}
+
+// connection runs requests on one machine. An error means that the connection is unusable.
+type connection interface {
+	run(request) (reply, error)
+	close()
+}
+
+// session is a connection through the operator's ssh. One login serves the whole run.
+type session struct {
+	cmd     *exec.Cmd
+	cancel  context.CancelFunc
+	stdin   io.WriteCloser
+	replies *bufio.Scanner
+	stderr  bytes.Buffer // valid once cmd has ended
+	prelude string       // precedes the first request
+	err     error
+}
+
+func newSession(ctx context.Context, user, host string) connection {
+	args := []string{"-T", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=5"}
+	if user != "" {
+		args = append(args, "-l", user)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	s := &session{cmd: exec.CommandContext(ctx, "ssh", append(args, "--", host, remoteCommand)...), cancel: cancel, prelude: nodeScript}
+	s.cmd.Stderr = &s.stderr
+	s.cmd.WaitDelay = time.Second // a jump host's ssh, or a control master, can keep the pipes open
+	stdin, inErr := s.cmd.StdinPipe()
+	stdout, outErr := s.cmd.StdoutPipe()
+	if s.err = errors.Join(inErr, outErr, s.cmd.Start()); s.err != nil {
+		cancel()
+		return s
+	}
+	context.AfterFunc(ctx, func() { _ = errors.Join(stdin.Close(), stdout.Close()) }) // ends a blocked run
+	s.stdin = stdin
+	s.replies = bufio.NewScanner(stdout)
+	s.replies.Buffer(nil, maxReplyBytes)
+	return s
+}
+
+func encode(text string) string { return "'" + base64.StdEncoding.EncodeToString([]byte(text)) + "'" }
+
+// script returns the request as shell commands. With the braces, one that is cut short does not run.
+func (r request) script() string {
+	var text strings.Builder
+	text.WriteString("{\n")
+	for name, content := range r.files {
+		fmt.Fprintf(&text, "put %s %s\n", encode(name), encode(content))
+	}
+	text.WriteString("run")
+	for _, arg := range r.args {
+		text.WriteString(" " + encode(arg))
+	}
+	return text.String() + "\n}\n"
+}
+
+func (s *session) run(r request) (reply, error) {
+	if s.err != nil {
+		return reply{}, s.err
+	}
+	timer := time.AfterFunc(requestTimeout, s.cancel)
+	script := s.prelude + r.script()
+	s.prelude = ""
+	_, _ = fmt.Fprintf(s.stdin, "%d\n%s", len(script), script) // if ssh has ended, its message says why
+	for s.replies.Scan() {
+		// The login's own scripts may have printed something.
+		if _, text, found := strings.Cut(s.replies.Text(), "holdfast-apply "); found {
+			timer.Stop()
+			return parseReply(text)
+		}
+	}
+	inTime := timer.Stop()
+	s.close()
+	s.err = errors.New(cmp.Or(strings.TrimSpace(s.stderr.String()), "the connection has ended"))
+	if !inTime {
+		s.err = fmt.Errorf("no response within %s", requestTimeout)
+	}
+	return reply{}, s.err
+}
+
+func parseReply(text string) (reply, error) {
+	if text == "superseded" {
+		return reply{}, errSuperseded
+	}
+	fields := strings.Split(text, " :")
+	if len(fields) != 3 {
+		return reply{}, errors.New("the reply is incomplete")
+	}
+	code, codeErr := strconv.Atoi(fields[0])
+	stdout, outErr := base64.StdEncoding.DecodeString(fields[1])
+	stderr, errErr := base64.StdEncoding.DecodeString(fields[2])
+	return reply{code, string(stdout), strings.TrimSpace(string(stderr))}, errors.Join(codeErr, outErr, errErr)
+}
+
+// close gives the node's side a moment to remove its files.
+func (s *session) close() {
+	if s.err != nil {
+		return
+	}
+	s.err = errors.New("the connection is closed")
+	_ = s.stdin.Close()
+	timer := time.AfterFunc(2*time.Second, s.cancel)
+	_ = s.cmd.Wait() // run reports what ssh has printed
+	timer.Stop()
+	s.cancel()
+}
