@@ -1,0 +1,90 @@
+# shellcheck shell=bash disable=SC2016 # the commands are for the operator's shell
+# What holdfast apply refuses, and what it leaves after a failure.
+apply='holdfast apply cluster'
+succeeds 'holdfast setup cluster n1=lock-a.test n2=10.0.0.2 n3=db7'
+fails "$apply" 'n1: holdfastd is not installed'
+fails "echo text >broken.deb; $apply --package broken.deb" 'n1 cannot use the package'
+
+# A single node.
+as_root n3 "dpkg --install holdfast-$NEW.deb; systemctl start holdfastd; systemctl stop holdfastd"
+fails "$apply --package holdfast-$NEW.deb" 'n3: the machine runs a single node, or has its locks'
+as_root n3 'rm -r /var/lib/holdfast'
+succeeds "$apply --package holdfast-$NEW.deb --user deploy"
+start_canary
+before=$(processes n1 n2 n3)
+
+fails 'holdfast setup other a=10.0.0.1 b=lock-a.test c=db7; holdfast apply other' 'b: the machine belongs to another cluster'
+fails "$apply --user nobody" 'n1 cannot be reached.*Permission denied'
+succeeds 'cp .ssh/known_hosts known_hosts; sed -i "/^db7/d" .ssh/known_hosts'
+fails "$apply" 'Host key verification failed'
+succeeds 'cp known_hosts .ssh/'
+
+# edit_fails COMMANDS PATTERN: apply fails for a folder that they have changed, and the node's files stay as they were.
+edit_fails() {
+    local files='cat /etc/holdfast/{env,tokens,cluster-secret}' old
+    old=$(as_root n3 "$files")
+    fails "cp -a cluster edited; cd edited; $1; cd ..; holdfast apply edited" "$2"
+    as_user 'cp edited/revisions cluster/; rm -r edited'
+    [[ $(as_root n3 "$files") == "$old" ]] || fail "the files of n3 have changed"
+}
+edit_fails 'sed -i /CLUSTER_MODE/d */env' 'from raft mode to priority mode cannot roll'
+edit_fails 'echo a-new-cluster-secret | tee */cluster-secret >cluster-secret' 'the cluster secret changes in one step'
+edit_fails 'echo broken >>tokens' 'tokens, line 2'
+edit_fails 'echo HOLDFAST_UI=bright | tee -a */env >/dev/null' 'HOLDFAST_UI'
+edit_fails 'echo export HOLDFAST_UI=off | tee -a */env >/dev/null' 'line [0-9]+'
+# Only the service's sandbox hides this file.
+as_root n3 'echo info >/run/level; mount -t tmpfs tmpfs /home; cp /run/level /home/level'
+edit_fails 'echo HOLDFAST_LOG_LEVEL_FILE=/home/level >>n3/env' 'HOLDFAST_LOG_LEVEL'
+[[ $(processes n1 n2 n3) == "$before" ]] || fail "a node has restarted"
+# A start that fails although the check has passed.
+as_root n3 'mkdir /run/systemd/system/holdfastd.service.d
+    printf "[Service]\nExecStartPost=/bin/sh -c \"! grep -q UI=off /etc/holdfast/env\"\n" >/run/systemd/system/holdfastd.service.d/fail.conf
+    systemctl daemon-reload'
+edit_fails 'echo HOLDFAST_UI=off >>n3/env' 'restart n3: '
+as_root n3 'systemctl -q is-active holdfastd' || fail "n3 is down"
+succeeds "$apply"
+expect_settled 3 "$NEW"
+
+# Names and contents stay text.
+name='$(touch owned);`touch owned` "x'
+as_user 'cp -a cluster old; holdfast token jobs --scope read --file cluster/tokens >jobs.token'
+echo warn | install -o deploy /dev/stdin "/srv/workstation/cluster/n3/$name"
+echo "HOLDFAST_LOG_LEVEL_FILE='/etc/holdfast/$name'" >>/srv/workstation/cluster/n3/env
+succeeds "$apply"
+as_root n3 "grep -x warn '/etc/holdfast/$name'"
+
+# An unreachable node.
+as_user 'cp -a cluster before-revocation'
+before=$(processes n1 n2 n3)
+ip link set n2 down
+succeeds 'holdfast token jobs --revoke --file cluster/tokens; sed -i s/MAX_LEASE=1h/MAX_LEASE=2h/ cluster/*/env'
+fails "$apply" 'n2 cannot be reached'
+for n in 1 3; do if accepts_token "$n" jobs.token; then fail "n$n accepts the revoked token"; fi; done
+[[ $(processes n1 n2 n3) == "$before" ]] || fail "a node has restarted"
+ip link set n2 up
+succeeds "$apply"
+if accepts_token 2 jobs.token; then fail "n2 accepts the revoked token"; fi
+
+# An older copy of the folder.
+fails 'holdfast apply before-revocation' 'behind the nodes'
+printed 'tokens \(add jobs\)'
+if accepts_token 1 jobs.token; then fail "the revoked token is back"; fi
+succeeds 'holdfast apply before-revocation --take-over; holdfast apply before-revocation'
+printed '^Nothing to do'
+fails "$apply" 'behind the nodes'
+succeeds "$apply --take-over"
+
+# A node that is down with damaged settings is repaired first.
+as_root n2 'systemctl stop holdfastd; echo damaged >/etc/holdfast/env'
+succeeds "sed -i s/MAX_LEASE=2h/MAX_LEASE=3h/ cluster/*/env; $apply"
+[[ $(grep -Em 1 '^(start|restart)' <<<"$output") == 'start n2'* ]] || fail "n2 was not first"
+expect_settled 3 "$NEW"
+stop_canary
+
+# Lost disks, and the recovery.
+for n in 2 3 1; do
+    as_root "n$n" 'systemctl stop holdfastd; rm -r /var/lib/holdfast'
+    if ((n != 2)); then fails "$apply" 'have lost their locks.*raft.md#recover'; fi
+done
+succeeds "rm cluster/revisions; $apply --take-over"
+expect_settled 3 "$NEW"
