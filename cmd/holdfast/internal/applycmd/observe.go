@@ -121,7 +121,7 @@ func (m *machine) report() rollout.Machine {
 
 // observeCluster asks the running nodes for the status, until one reaches the active node.
 func (r *run) observeCluster() {
-	r.state.View = nil
+	r.state.View, r.informant = nil, ""
 	for _, peer := range r.state.Folder.Peers() {
 		// A machine of another cluster must not get the admin's token.
 		if m := r.state.Machines[peer.Name]; !m.Running || len(m.Config.Peers) == 0 || !r.state.Folder.Owns(m) {
@@ -138,9 +138,6 @@ func (r *run) observeCluster() {
 
 // cli runs holdfast on the informant's machine, with that node's addresses and certificates.
 func (r *run) cli(args ...string) (string, error) {
-	if r.informant == "" {
-		return "", errors.New("no node is running")
-	}
 	config := r.state.Machines[r.informant].Config
 	var urls []string
 	for _, peer := range config.Peers {

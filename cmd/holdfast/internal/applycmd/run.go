@@ -109,6 +109,9 @@ func (r *run) apply(ctx context.Context) error {
 }
 
 func (r *run) printStatus() {
+	if r.informant == "" {
+		return
+	}
 	status, err := r.cli("status")
 	r.print("\n" + status)
 	if err != nil {

@@ -105,16 +105,18 @@ func (s *session) run(r request) (reply, error) {
 	script := s.prelude + r.script()
 	s.prelude = ""
 	_, _ = fmt.Fprintf(s.stdin, "%d\n%s", len(script), script) // if ssh has ended, its message says why
+	var lastLine string // of the login's own scripts, which may refuse it
 	for s.replies.Scan() {
-		// The login's own scripts may have printed something.
-		if _, text, found := strings.Cut(s.replies.Text(), "holdfast-apply "); found {
+		lastLine = s.replies.Text()
+		if _, text, found := strings.Cut(lastLine, "holdfast-apply "); found {
 			timer.Stop()
 			return parseReply(text)
 		}
 	}
 	inTime := timer.Stop()
 	s.close()
-	s.err = errors.New(cmp.Or(strings.TrimSpace(s.stderr.String()), "the connection has ended"))
+	message := strings.Join(strings.Fields(s.stderr.String()+lastLine), " ")
+	s.err = errors.New(cmp.Or(message, "the connection has ended"))
 	if !inTime {
 		s.err = fmt.Errorf("no response within %s", requestTimeout)
 	}

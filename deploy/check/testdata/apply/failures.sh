@@ -14,7 +14,8 @@ start_canary
 before=$(processes n1 n2 n3)
 
 fails 'holdfast setup other a=10.0.0.1 b=lock-a.test c=db7; holdfast apply other' 'b: the machine belongs to another cluster'
-fails "$apply --user nobody" 'n1 cannot be reached.*Permission denied'
+fails "$apply --user nobody" 'account is currently not available'
+fails "$apply --user unknown" 'n1 cannot be reached.*Permission denied'
 succeeds 'cp .ssh/known_hosts known_hosts; sed -i "/^db7/d" .ssh/known_hosts'
 fails "$apply" 'Host key verification failed'
 succeeds 'cp known_hosts .ssh/'
