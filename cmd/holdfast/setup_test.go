@@ -128,7 +128,7 @@ func TestSetupAcceptsSpellingsOfHosts(t *testing.T) {
 		verifyNode(t, dir+"/"+name, host)
 		env := mustReadFile(t, dir+"/"+name+"/env")
 		for _, line := range []string{
-			"NODE=" + name, "MAX_LEASE=1h30m", "CLUSTER_MODE=raft", "HTTP_STANDBY=forward", "AUDIT_PREFIXES=*",
+			"NODE=" + name, "MAX_LEASE=1h30m", "CLUSTER_MODE=raft", "HTTP_STANDBY=forward", "AUDIT_PREFIXES=*", "OWNER_ONLY=true",
 			"PEERS=web-1=https://lock-1.example:7621,B=https://[fd00::2]:7621,3=https://10.0.0.3:7621,n_4=https://[fd00::4:7620]:7621,n.5=https://lock5:7621",
 		} {
 			if !strings.Contains(env, "\nHOLDFAST_"+line+"\n") {
@@ -162,23 +162,29 @@ func TestSetupRefusals(t *testing.T) {
 		two + "n3=lock_3":                    "a DNS name",
 		two + "n3=bücher.example":            "a DNS name",
 		two + "n3=" + strings.Repeat("a.", 127) + "b": "a DNS name",
-		two + "n3=c,n4=d":              "separate the nodes with spaces",
-		two + "n3=c:7621":              "without a scheme or a port",
-		two + "n3=[fd00::3]:7621":      "without a scheme or a port",
-		two + "n3=https://c":           "without a scheme or a port",
-		two + "n3=root:hunter2@c":      "a node has a login (the part before @); write only NAME=HOST",
-		two + "n3=10.0.0.256":          "not a valid IP address",
-		two + "n3=010.0.0.3":           "not a valid IP address",
-		two + "n3=0.0.0.0":             "cannot reach",
-		two + "n3=::":                  "cannot reach",
-		two + "n3=fd00::3%eth0":        "cannot reach",
-		two + "n3=localhost":           "loopback",
-		two + "n3=::1":                 "loopback",
-		two + "n3=c --max-lease 29s":   "must be 30s to 1193h",
-		two + "n3=c --max-lease 1194h": "must be 30s to 1193h",
-		two + "n3=c --renew":           "--renew takes only DIR",
-		"--renew --max-lease 1h":       "--renew takes only DIR",
-		"--renew":                      "must be a cluster's folder",
+		two + "n3=c,n4=d":                "separate the nodes with spaces",
+		two + "n3=c:7621":                "without a scheme or a port",
+		two + "n3=[fd00::3]:7621":        "without a scheme or a port",
+		two + "n3=https://c":             "without a scheme or a port",
+		two + "n3=root:hunter2@c":        "a node has a login (the part before @); write only NAME=HOST",
+		two + "n3=10.0.0.256":            "not a valid IP address",
+		two + "n3=010.0.0.3":             "not a valid IP address",
+		two + "n3=0.0.0.0":               "cannot reach",
+		two + "n3=::":                    "cannot reach",
+		two + "n3=fd00::3%eth0":          "cannot reach",
+		two + "n3=localhost":             "loopback",
+		two + "n3=::1":                   "loopback",
+		two + "n3=c --max-lease 29s":     "must be 30s to 1193h",
+		two + "n3=c --max-lease 1194h":   "must be 30s to 1193h",
+		two + "n3=c --renew":             "--renew takes only DIR",
+		"--renew --max-lease 1h":         "--renew takes only DIR",
+		"--add n4=d":                     "must be a cluster's folder",
+		"--add":                          "NAME=HOST is missing",
+		"--remove n1 n2":                 "--remove takes only names",
+		"--remove n1 --renew":            "--renew takes only DIR",
+		"--add n4=d --max-lease 2h":      "--max-lease is for a new cluster",
+		two + "n3=c --tls-san *.example": "--tls-san: the host must be",
+		"--renew":                        "must be a cluster's folder",
 	} {
 		parent := t.TempDir()
 		o := runSetup(t, parent+"/cluster", strings.Fields(args)...)
@@ -208,56 +214,24 @@ func TestSetupOverwritesNothing(t *testing.T) {
 	}
 }
 
-// The printed commands and admin.env work in a shell, whatever the folder is called.
-func TestSetupCommandsAreQuoted(t *testing.T) {
+// admin.env works in a shell, whatever the folder is called, and follows the members.
+func TestSetupAdminEnv(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const name = "it's $(a) `cluster` *"
 	dir, err := filepath.Abs(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	run := func(o cliResult) string {
-		const stubs = `scp() { echo scp "$@"; [ "$1" != n2/ca.crt ]; }
-			ssh() { echo ssh "$1" "$2"; host=${2#root@}; (eval "$3") 2>&1; }
-			systemctl() { [ "$1" = enable ] && echo started || [ "$host" = running.example ]; }
-			ls() { if [ "$host" = stopped.example ]; then echo raft; else echo token-mark; fi; }
-			uname() { echo "$host"; }; chgrp() { :; }; chmod() { :; }; holdfastd() { :; }
-			holdfast() { echo "$HOLDFAST_ADDRS"; command ls "$HOLDFAST_TLS_CA" "$HOLDFAST_AUTH_TOKEN_FILE"; }
-			cd /` + "\n"
-		out, err := exec.Command("sh", "-uc", stubs+o.stdout).CombinedOutput()
-		if err != nil {
-			t.Fatalf("%v: %s\n%+v", err, out, o)
+	for _, step := range []struct{ args, want string }{
+		{strings.Join(setupNodes, " "), "a.example,10.0.0.2,[fd00::3]"},
+		{"--add n4=fd00::4 n5=e.example --remove n2", "a.example,[fd00::3],[fd00::4],e.example"},
+	} {
+		o := runSetup(t, name, strings.Fields(step.args)...)
+		const script = `. "$0/admin.env"; cd /; echo "$HOLDFAST_ADDRS"; ls "$HOLDFAST_TLS_CA" "$HOLDFAST_AUTH_TOKEN_FILE"`
+		out, err := exec.Command("sh", "-uc", script, dir).CombinedOutput()
+		if err != nil || string(out) != step.want+"\n"+dir+"/admin.token\n"+dir+"/ca.crt\n" || !strings.Contains(o.stderr, `holdfast apply 'it'\''s`) {
+			t.Errorf("%s: %+v\n%s%v", step.args, o, out, err)
 		}
-		return string(out)
-	}
-	// The copy to n2 fails, so n2 is not started. n4 and n5 are in use, so they get no files.
-	want := `ssh -n root@a.example
-scp n1/ca.crt n1/cluster-secret n1/env n1/node.crt n1/node.key tokens root@[a.example]:/etc/holdfast/
-ssh -n root@a.example
-started
-ssh -n root@10.0.0.2
-scp n2/ca.crt n2/cluster-secret n2/env n2/node.crt n2/node.key tokens root@[10.0.0.2]:/etc/holdfast/
-ssh -n root@fd00::3
-scp n3/ca.crt n3/cluster-secret n3/env n3/node.crt n3/node.key tokens root@[fd00::3]:/etc/holdfast/
-ssh -n root@fd00::3
-started
-ssh -n root@running.example
-running.example already runs holdfastd, or has its data
-ssh -n root@stopped.example
-stopped.example already runs holdfastd, or has its data
-a.example,10.0.0.2,[fd00::3],running.example,stopped.example
-` + dir + "/admin.token\n" + dir + "/ca.crt\n"
-	if got := run(runSetup(t, name, append(slices.Clone(setupNodes), "n4=running.example", "n5=stopped.example")...)); got != want {
-		t.Errorf("got\n%swant\n%s", got, want)
-	}
-	want = `scp n1/node.crt root@a.example:/etc/holdfast/
-scp n2/node.crt root@10.0.0.2:/etc/holdfast/
-scp n3/node.crt root@[fd00::3]:/etc/holdfast/
-scp n4/node.crt root@running.example:/etc/holdfast/
-scp n5/node.crt root@stopped.example:/etc/holdfast/
-`
-	if got := run(runSetup(t, name, "--renew")); got != want {
-		t.Errorf("got\n%swant\n%s", got, want)
 	}
 }
 
@@ -274,6 +248,9 @@ func TestSetupRenews(t *testing.T) {
 			o := runSetup(t, dir, "--renew")
 			if o.code != 0 || !strings.Contains(o.stderr, wantExpiry().Format(time.DateOnly)) {
 				t.Fatalf("%+v", o)
+			}
+			if strings.Contains(o.stderr, "the CA ends on") != wantExpiry().Equal(caExpiry) {
+				t.Errorf("the warning about the CA is wrong: %s", o.stderr)
 			}
 			after := readTree(t, dir)
 			for _, arg := range setupNodes {
@@ -311,11 +288,7 @@ func TestSetupRenewsAllOrNone(t *testing.T) {
 		fmt.Sprintf("cp '%s' n3/node.crt; cp '%s' n3/node.key", foreign.Cert, foreign.Key): "is not from the CA",
 	} {
 		dir, _ := newSetup(t, setupNodes...)
-		cmd := exec.Command("sh", "-ec", damage)
-		cmd.Dir = dir
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
+		editFolder(t, dir, damage)
 		before := readTree(t, dir)
 		if o := runSetup(t, dir, "--renew"); o.code != 125 || o.stdout != "" || !strings.Contains(o.stderr, want) || !maps.Equal(readTree(t, dir), before) {
 			t.Errorf("%s: %+v, want %q and no change", damage, o, want)

@@ -20,7 +20,7 @@ const maxPackageBytes = 256 << 20
 
 // New returns the command apply.
 func New(a *cli.App) *cobra.Command {
-	r := &run{app: a, machines: map[string]*machine{}, done: map[string]bool{}}
+	r := newRun(a)
 	var user, pkg string
 	cmd := &cobra.Command{
 		Use:   "apply DIR",

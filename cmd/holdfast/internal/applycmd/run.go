@@ -39,6 +39,10 @@ type run struct {
 	lastLine  string          // of the progress
 }
 
+func newRun(a *cli.App) *run {
+	return &run{app: a, machines: map[string]*machine{}, done: map[string]bool{}}
+}
+
 func (r *run) print(text string) {
 	_, _ = r.app.Stdout.Write(escape.Unprintable([]byte(text))) // a closed output must not interrupt a restart
 }

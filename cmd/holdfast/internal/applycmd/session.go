@@ -105,7 +105,7 @@ func (s *session) run(r request) (reply, error) {
 	script := s.prelude + r.script()
 	s.prelude = ""
 	_, _ = fmt.Fprintf(s.stdin, "%d\n%s", len(script), script) // if ssh has ended, its message says why
-	var lastLine string // of the login's own scripts, which may refuse it
+	var lastLine string                                        // of the login's own scripts, which may refuse it
 	for s.replies.Scan() {
 		lastLine = s.replies.Text()
 		if _, text, found := strings.Cut(lastLine, "holdfast-apply "); found {

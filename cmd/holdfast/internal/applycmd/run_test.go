@@ -1,0 +1,231 @@
+package applycmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/cmd/holdfast/internal/cli"
+	"holdfast/cmd/holdfast/internal/clusterdir"
+	"holdfast/cmd/holdfast/internal/rollout"
+)
+
+// lab is three running nodes whose folder has a new setting. deploy/check tests real ones.
+type lab struct {
+	t     *testing.T
+	dir   string
+	nodes map[string]*labNode
+	log   []string                     // the requests that change something or ask for consent
+	fault func(entry string) (ok bool) // decides whether such a request succeeds
+}
+
+type labNode struct {
+	lab     *lab
+	name    string
+	files   map[string]string
+	pending bool
+	lost    error
+	asked   bool // it has got the admin's token
+}
+
+var labNames = []string{"a", "b", "c"}
+
+func newLab(t *testing.T) *lab {
+	l := &lab{t: t, dir: t.TempDir(), nodes: map[string]*labNode{}, fault: func(string) bool { return true }}
+	l.write("admin.token", "the-admin-token")
+	for _, name := range labNames {
+		env := "HOLDFAST_NODE=" + name + "\nHOLDFAST_PEERS=a=a,b=b,c=c\nHOLDFAST_CLUSTER_SECRET=secret\n"
+		l.nodes[name] = &labNode{lab: l, name: name, files: map[string]string{"env": env}}
+		l.write(name+"/env", env+"HOLDFAST_UI=off\n")
+	}
+	return l
+}
+
+func (l *lab) write(name, content string) {
+	path := filepath.Join(l.dir, name)
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		l.t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+// apply returns the output with the error, and the log.
+func (l *lab) apply(options ...func(*run)) (output, log string) {
+	var out strings.Builder
+	r := newRun(cli.NewApp("", nil, &out, &out))
+	r.dial = func(host string) connection { return l.nodes[host] }
+	for _, option := range options {
+		option(r)
+	}
+	if err := r.readFolder(l.dir); err != nil {
+		l.t.Fatal(err)
+	}
+	l.log = nil
+	if err := r.apply(l.t.Context()); err != nil {
+		fmt.Fprintln(&out, "ERROR", err)
+	}
+	return out.String(), strings.Join(l.log, ", ")
+}
+
+func (n *labNode) close() {}
+
+func (n *labNode) run(r request) (reply, error) {
+	if n.lost != nil {
+		return reply{}, n.lost
+	}
+	entry := r.args[0] + " " + n.name
+	switch r.args[0] {
+	case "true":
+		return reply{}, nil
+	case "report":
+		var files []map[string][]byte
+		for name, content := range n.files {
+			files = append(files, map[string][]byte{"Name": []byte(name), "Content": []byte(content)})
+		}
+		return jsonReply(map[string]any{"Files": files, "Running": true, "HasJournal": true, "Installed": 4, "NeedsRestart": n.pending})
+	case "cli":
+		n.asked = true
+		if r.args[1] == "status" {
+			view := rollout.View{Active: "a"}
+			for _, name := range labNames {
+				view.Nodes = append(view.Nodes, rollout.NodeView{Name: name, Role: "standby", Alive: true, Answers: true, Synced: true})
+			}
+			return jsonReply(view)
+		}
+		entry = r.args[2] + " " + r.args[3]
+	}
+	n.lab.log = append(n.lab.log, entry)
+	if !n.lab.fault(entry) {
+		return reply{code: 1, stderr: "the reason"}, nil
+	}
+	n.pending = (n.pending && r.args[0] != "restart") || r.args[0] == "install_files"
+	if r.args[0] == "install_files" {
+		for _, name := range append(r.args[3:], revisionFile) {
+			n.files[name] = r.files[name]
+		}
+	}
+	return reply{}, nil
+}
+
+func jsonReply(value any) (reply, error) {
+	text, err := json.Marshal(value)
+	return reply{stdout: string(text)}, err
+}
+
+const claims = "claim a, claim b, claim c"
+
+func restartOf(name string) string {
+	return fmt.Sprintf("can-stop %[1]s, install_files %[1]s, can-stop %[1]s, restart %[1]s", name)
+}
+
+func expect(t *testing.T, output, log, wantOutput, wantLog string) {
+	t.Helper()
+	if !strings.Contains(output, wantOutput) || strings.Contains(output, "ERROR") != strings.Contains(wantOutput, "ERROR") || log != wantLog {
+		t.Errorf("the output is\n%s\nwant %q\nrequests: %s\nwant:     %s", output, wantOutput, log, wantLog)
+	}
+}
+
+func TestApplyThenNothing(t *testing.T) {
+	l := newLab(t)
+	output, log := l.apply(func(r *run) { r.dryRun = true })
+	expect(t, output, log, "Plan:\n  restart c: env (HOLDFAST_UI)\n", "")
+	if _, err := os.Stat(l.dir + "/revisions"); err == nil {
+		t.Error("a dry run has changed the folder")
+	}
+	output, log = l.apply()
+	expect(t, output, log, "\nrestart a: env (HOLDFAST_UI)\n", strings.Join([]string{claims, restartOf("c"), restartOf("b"), restartOf("a")}, ", "))
+	output, log = l.apply()
+	expect(t, output, log, "Nothing to do", claims)
+	if folder, err := clusterdir.Read(l.dir); err != nil || !slices.Equal(folder.Revisions, []string{clusterdir.Formed, l.nodes["a"].files[revisionFile]}) {
+		t.Errorf("the folder has the revisions %q (%v)", folder.Revisions, err)
+	}
+}
+
+func TestFirstFailureStops(t *testing.T) {
+	for failing, wantLog := range map[string]string{"install_files c": "can-stop c, install_files c", "restart c": restartOf("c")} {
+		l := newLab(t)
+		l.fault = func(entry string) bool { return entry != failing }
+		output, log := l.apply()
+		expect(t, output, log, "ERROR restart c: the reason", claims+", "+wantLog)
+	}
+}
+
+func TestConsentIsAskedAgainAfterTheInstallation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t)
+		l.fault = func(string) bool { return len(l.log) != 6 }
+		output, log := l.apply()
+		expect(t, output, log, "wait until c can stop (the reason)\n",
+			strings.Join([]string{claims, "can-stop c, install_files c, can-stop c", restartOf("c"), restartOf("b"), restartOf("a")}, ", "))
+	})
+}
+
+func TestEachWaitHasItsOwnLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, start := newLab(t), time.Now()
+		consentAfter := map[string]time.Duration{"can-stop c": 90 * time.Second, "can-stop b": 3 * time.Minute, "can-stop a": time.Hour}
+		l.fault = func(entry string) bool { return time.Since(start) >= consentAfter[entry] }
+		output, log := l.apply()
+		if !strings.Contains(output, "ERROR gave up after 2m: wait until a can stop (the reason)") || time.Since(start).Round(time.Minute) != 5*time.Minute ||
+			!strings.Contains(log, "restart b") || strings.Contains(log, "install_files a") || strings.Count(output, "wait until b") != 1 {
+			t.Errorf("after %s:\n%s", time.Since(start), output)
+		}
+	})
+}
+
+func TestStepThatDoesNotLastIsNotRepeated(t *testing.T) {
+	l := newLab(t)
+	l.fault = func(entry string) bool {
+		l.nodes["c"].pending = l.nodes["c"].pending || entry == "restart b"
+		return true
+	}
+	output, log := l.apply()
+	expect(t, output, log, "ERROR restart c: this step has not lasted", strings.Join([]string{claims, restartOf("c"), restartOf("b")}, ", "))
+}
+
+func TestNodeThatIsLostMidway(t *testing.T) {
+	for reason, want := range map[error]string{os.ErrClosed: "ERROR b cannot be reached", errSuperseded: "ERROR another run"} {
+		l := newLab(t)
+		l.fault = func(entry string) bool {
+			if entry == "restart c" {
+				l.nodes["b"].lost = reason
+			}
+			return true
+		}
+		output, log := l.apply()
+		expect(t, output, log, want, claims+", "+restartOf("c"))
+	}
+}
+
+func TestTakeOverAdoptsTheOtherCopy(t *testing.T) {
+	l := newLab(t)
+	l.apply()
+	l.write("revisions", "")
+	l.write("c/env", l.nodes["c"].files["env"]+"HOLDFAST_UI=full\n")
+	output, log := l.apply()
+	expect(t, output, log, "ERROR this folder is behind", claims)
+	l.apply(func(r *run) { r.state.TakeOver = true })
+	l.write("c/env", l.nodes["c"].files["env"]+"HOLDFAST_UI=off\n")
+	output, log = l.apply()
+	expect(t, output, log, "restart c", claims+", "+restartOf("c"))
+}
+
+func TestOtherClusterGetsNoToken(t *testing.T) {
+	l := newLab(t)
+	l.nodes["a"].files["env"] += "HOLDFAST_CLUSTER_SECRET=other\n"
+	before := maps.Clone(l.nodes["a"].files)
+	output, log := l.apply()
+	expect(t, output, log, "ERROR a: the machine belongs to another cluster", claims)
+	if l.nodes["a"].asked || !maps.Equal(l.nodes["a"].files, before) {
+		t.Error("it was used")
+	}
+}

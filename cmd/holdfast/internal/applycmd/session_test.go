@@ -1,0 +1,57 @@
+//go:build unix
+
+package applycmd
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+// useSSH puts a script in the place of ssh.
+func useSSH(t *testing.T, script string) {
+	dir := t.TempDir()
+	if err := os.WriteFile(dir+"/ssh", []byte("#!/bin/sh\n"+script), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+}
+
+func TestSessionReportsWhyItHasEnded(t *testing.T) {
+	for script, want := range map[string]string{
+		`printf 'No key.\r\nHost key verification failed.\r\n' >&2`: "No key. Host key verification failed.",
+		`echo Please log in as another user.`:                       "Please log in as another user.",
+		`echo "$@" >&2`:                                             "-l ann -- -host sh -c",
+		`echo holdfast-apply superseded`:                            errSuperseded.Error(),
+		`:`:                                                         "the connection has ended",
+	} {
+		useSSH(t, script)
+		s := newSession(t.Context(), "ann", "-host")
+		if _, err := s.run(request{args: []string{"true"}}); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "HostKey") {
+			t.Errorf("%s: %v, want %q", script, err, want)
+		}
+		s.close()
+	}
+}
+
+func TestSessionSkipsABanner(t *testing.T) {
+	useSSH(t, `printf 'Welcome\nno newline'; echo 'holdfast-apply 3 :b3V0 :ZXJyCg=='; cat >/dev/null`)
+	s := newSession(t.Context(), "", "host")
+	defer s.close()
+	if got, err := s.run(request{args: []string{"true"}}); err != nil || got != (reply{3, "out", "err"}) {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
+
+func TestRequestsStayText(t *testing.T) {
+	const text = "'; echo injected; '\"$(echo injected)`echo injected`\n}"
+	const functions = `put() { for word; do printf %s "$word" | base64 -d; done; }; run() { put "$@"; }` + "\n"
+	script := request{args: []string{text, ""}, files: map[string]string{text: text}}.script()
+	if out, err := exec.Command("sh", "-c", functions+script).Output(); err != nil || string(out) != text+text+text {
+		t.Errorf("%q, %v", out, err)
+	}
+	if out, err := exec.Command("sh", "-c", functions+strings.TrimSuffix(script, "}\n")).Output(); err == nil || len(out) > 0 {
+		t.Errorf("a request that was cut short has printed %q (%v)", out, err)
+	}
+}
