@@ -37,6 +37,7 @@ func TestApply(t *testing.T) {
 		{"sudo", "changes", "deploy", 5},
 		{"interruptions", "interruptions", "", 4},
 		{"failures", "failures", "", 3},
+		{"settings", "settings", "", 4},
 		{"priority", "priority", "", 4},
 	} {
 		t.Run(scenario.name, func(t *testing.T) {

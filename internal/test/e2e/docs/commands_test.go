@@ -35,7 +35,7 @@ var testedElsewhere = map[string]string{
 	"helm upgrade holdfast deploy/helm/holdfast --reuse-values --set-string env.HOLDFAST_MAX_CLUSTER_VERSION=": "deploy/check, TestUpgradeRemovesASetting",
 	`printf '\nallow-git=root\n' >> .npmrc`:                                                                    "clients/js/test/tools/install.test.js",
 	"go build -o bin/holdfastd.exe ./cmd/server":                                                               "internal/test/e2e/windows, TestUnderWine",
-	"apt install ./holdfast_NEW_amd64.deb &&":                                                                  "TestPlainRollingRestart",
+	"# On your machine, which reaches the nodes with ssh":                                                      "deploy/check, TestApply",
 	"$ holdfast status":              "TestOnCallStatus",
 	"$ holdfast why report":          "TestOnCallWhy",
 	"$ holdfast history billing/run": "TestOnCallHistory",

@@ -99,30 +99,3 @@ func TestOnCallHistory(t *testing.T) {
 	r.start("holdfast force-release billing/run --reason gone --yes").expectExit(0)
 	r.awaitTranscript("holdfast history")
 }
-
-// The plain rolling restart consists of steps of the checklist, which package compat follows with
-// real releases. It restarts no node after a step has failed.
-func TestPlainRollingRestart(t *testing.T) {
-	t.Parallel()
-	const page = repoRoot + "/docs/running/upgrade.md"
-	r := newReader(t, page)
-	script := r.block("apt install")
-	_, checklist, _ := strings.Cut(readFile(t, page), "## Upgrade a cluster")
-	checklist, _, _ = strings.Cut(checklist, "\n#")
-	for line := range strings.Lines(script) {
-		command, _, _ := strings.Cut(line, "#")
-		_, rest, found := strings.Cut(checklist, "`"+strings.Trim(command, " &\n")+"`")
-		if !found {
-			t.Fatalf("%q is missing from the checklist, or out of order", command)
-		}
-		checklist = rest
-	}
-
-	const standIns = "set +e; NODE=n1; apt() { :; }; holdfastd() { :; }; holdfast() { :; }; systemctl() { echo restarted; }\n"
-	for _, fault := range []string{"", "apt() { false; }", "holdfastd() { false; }", "unset NODE"} {
-		out, _ := r.shell(standIns + fault + "\n" + script).CombinedOutput()
-		if strings.Contains(string(out), "restarted") != (fault == "") {
-			t.Errorf("with the fault %q, the output is %q", fault, out)
-		}
-	}
-}

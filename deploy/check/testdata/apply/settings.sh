@@ -1,0 +1,28 @@
+# shellcheck shell=bash disable=SC2016 # the commands are for the operator's shell
+# Changes to the way in which the nodes, and holdfast apply, reach each other.
+succeeds 'holdfast setup cluster n1=lock-a.test n2=10.0.0.2 n3=db7'
+succeeds "holdfast apply cluster --package holdfast-$NEW.deb"
+start_canary
+
+for secret in '$old,a-new-cluster-secret' 'a-new-cluster-secret,$old' a-new-cluster-secret; do
+    succeeds ": \${old:=\$(<cluster/cluster-secret)}; echo $secret | tee cluster/*/cluster-secret >cluster/cluster-secret; holdfast apply cluster"
+    printed '^reload n3: cluster-secret$'
+done
+
+# n3 moves to a blank machine with another host.
+succeeds 'sed -i s/db7/10.0.0.4/ cluster/*/env cluster/admin.env; holdfast setup cluster --renew; . cluster/admin.env'
+fails "holdfast apply cluster --package holdfast-$NEW.deb" 'a node of that name is running elsewhere'
+as_root n3 'systemctl disable --now holdfastd'
+succeeds "holdfast apply cluster --package holdfast-$NEW.deb"
+expect_settled 3 "$NEW"
+
+succeeds 'echo HOLDFAST_BASE_PATH=/locks | tee -a cluster/*/env; holdfast apply cluster'
+printed '3 of 3 voters reachable'
+stop_canary
+succeeds 'echo HOLDFAST_TLS_CLIENT_CA=/etc/holdfast/ca.crt | tee -a cluster/*/env; holdfast apply cluster'
+printed '3 of 3 voters reachable'
+
+# The admin's own token.
+succeeds 'holdfast token admin --revoke --file cluster/tokens
+    holdfast token admin --scope operate --file cluster/tokens >cluster/admin.token; holdfast apply cluster'
+printed '3 of 3 voters reachable'
