@@ -58,7 +58,7 @@ func TestInstall(t *testing.T) {
 	t.Parallel()
 	exports := buildRelease(t, "0.9.9-rc.1", "SBOM=0 SYSTEMS=linux/"+runtime.GOARCH)
 	testPackages(t, exports)
-	for _, name := range []string{"archive", "deb", "systemd", "source", "go", "python", "javascript"} {
+	for _, name := range []string{"archive", "deb", "systemd", "verdicts", "source", "go", "python", "javascript"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			runShell(t, t.TempDir(), exports+`unshare --net --mount --pid --fork --kill-child --mount-proc "$REPO/deploy/check/testdata/install/run.sh" `+name)

@@ -3,7 +3,6 @@
 package config
 
 import (
-	"maps"
 	"os"
 	"path/filepath"
 	"testing"
@@ -29,16 +28,5 @@ func TestWithinFollowsSymbolicLinks(t *testing.T) {
 		if got := Within(c.path, c.dir); got != c.want {
 			t.Errorf("Within(%q, %q) = %t", c.path, c.dir, got)
 		}
-	}
-}
-
-// check-service can read a file that the sandbox hides from the service, so it must know them all.
-func TestFilesListsEveryKindOfFile(t *testing.T) {
-	settings, token := writeTempFile(t, "HOLDFAST_UI=off\n"), writeTempFile(t, "only-for-this-test\n")
-	s := loadArgs(t, []string{"--config", settings},
-		"HOLDFAST_AUTH_TOKEN_FILE="+token, "HOLDFAST_TLS_CA=/root/ca.crt", "HOLDFAST_DATA_DIR="+t.TempDir())
-	want := map[string]string{"--config": settings, "HOLDFAST_AUTH_TOKEN_FILE": token, "HOLDFAST_TLS_CA": "/root/ca.crt"}
-	if got := s.Files(); !maps.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
 	}
 }

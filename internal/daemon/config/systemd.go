@@ -37,7 +37,7 @@ var (
 
 // SystemdFile is an environment file as systemd reads it.
 type SystemdFile struct {
-	Variables map[string]string
+	variables map[string]string
 
 	// Problem is a line that systemd would drop, which could leave the service without its auth token, or a secret that
 	// only a shell would expand. It quotes nothing: a line could hold a secret.
@@ -54,7 +54,7 @@ func ReadSystemdFile(name string) (SystemdFile, error) {
 	} else if err != nil {
 		return SystemdFile{}, err
 	}
-	file := SystemdFile{Variables: map[string]string{}}
+	file := SystemdFile{variables: map[string]string{}}
 	linesBefore := 0
 	last := map[string]envfile.Assignment{} // with the values as they are written
 	for _, entry := range systemdEntryPattern.FindAllStringSubmatch(string(data), -1) {
@@ -65,7 +65,7 @@ func ReadSystemdFile(name string) (SystemdFile, error) {
 		}
 		if entry[3] != "" && systemdNamePattern.MatchString(entry[2]) {
 			a := envfile.Assignment{Line: line, Name: strings.TrimSpace(entry[2]), Value: strings.TrimLeft(entry[3][1:], " \t")}
-			last[a.Name], file.Variables[a.Name] = a, unquoteSystemd(a.Value)
+			last[a.Name], file.variables[a.Name] = a, unquoteSystemd(a.Value)
 		}
 	}
 	for _, st := range settingsOf(&Config{}) {
@@ -79,7 +79,7 @@ func (f *SystemdFile) checkShellSyntax(file string, a envfile.Assignment, secret
 	if systemdLiteralPattern.MatchString(a.Value) {
 		return
 	}
-	value, where := parse.Trim(f.Variables[a.Name]), fmt.Sprintf("%s: line %d: %s", file, a.Line, a.Name)
+	value, where := parse.Trim(f.variables[a.Name]), fmt.Sprintf("%s: line %d: %s", file, a.Line, a.Name)
 	meant := value
 	if envfile.InlineComment.MatchString(a.Value) { // after a closing quote, the value does not show it
 		value, meant = parse.Trim(a.Value), unquoteSystemd(envfile.InlineComment.ReplaceAllString(a.Value, ""))

@@ -103,7 +103,7 @@ func TestSystemdValues(t *testing.T) {
 		"first\nA = second": "second",
 	} {
 		file, err := ReadSystemdFile(writeTempFile(t, "A="+written+"\nB=b\n"))
-		if got := file.Variables; err != nil || len(got) != 2 || got["A"] != want {
+		if got := file.variables; err != nil || len(got) != 2 || got["A"] != want {
 			t.Errorf("%q: got %q and %v, want %q", written, got, err, want)
 		}
 	}

@@ -121,6 +121,12 @@ install_systemd() {
     nsenter --target "$systemd" --mount --pid --wd="$PWD" "$here/service.sh"
 }
 
+install_verdicts() {
+    overlay_system
+    boot_systemd
+    nsenter --target "$systemd" --mount --pid --wd="$PWD" "$here/verdicts.sh"
+}
+
 install_deb() {
     overlay_system
     dpkg --path-include='*' --no-triggers --install "$release"/*.deb

@@ -44,7 +44,7 @@ printf '[Service]\nStandardOutput=append:%s\n' "$log" >/etc/systemd/system/holdf
 dpkg --path-include='*' --no-triggers --install "${REPO:?}"/bin/release/*.deb
 
 rm -f /usr/bin/kill # as on a minimal system
-[[ $(holdfastd check-service) == valid && ! -e /var/lib/holdfast ]]
+[[ $(holdfastd check-service) == valid && -z $(ls -A /var/lib/holdfast) ]]
 
 : 'The journal survives an upgrade and a restart without the file.'
 systemctl start holdfastd

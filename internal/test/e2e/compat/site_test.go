@@ -239,13 +239,6 @@ func (m *machine) runUntil(command, pattern string) {
 func (m *machine) shell(command string) (string, error) {
 	const prelude = `holdfast() { "$CLI" "$@"; }; holdfastd() { "$SERVER" "$@"; }; sleep() { command sleep 0.1; }; `
 	m.writeFile(m.envFile, strings.Join(m.settings, "\n"))
-	etc := filepath.Dir(m.envFile)
-	m.writeFile(etc+"/holdfastd.service", fmt.Sprintf("[Service]\nUser=%d\nEnvironment=%s\nEnvironmentFile=%s\nExecStart=%s",
-		os.Getuid(), strings.Join(append(m.unitSettings(), m.env...), " "), m.envFile, etc+"/holdfastd"))
-	os.Remove(etc + "/holdfastd")
-	if err := os.Symlink(m.installed.serverPath(), etc+"/holdfastd"); err != nil {
-		m.t.Fatal(err)
-	}
 	var addrs []string
 	for _, other := range m.site.machines {
 		addrs = append(addrs, other.nativeAddr)
@@ -255,7 +248,7 @@ func (m *machine) shell(command string) (string, error) {
 	cmd := exec.CommandContext(ctx, "sh", "-c", prelude+m.localize(examplePattern.ReplaceAllString(command, m.name)))
 	cmd.Env = []string{
 		"PATH=" + os.Getenv("PATH"), "CLI=" + currentVersion.cliPath(), "SERVER=" + m.installed.serverPath(),
-		"HOLDFAST_ADDRS=" + strings.Join(addrs, ","), "HOLDFAST_AUTH_TOKEN=" + siteAuthToken, "SYSTEMD_UNIT_PATH=" + etc,
+		"HOLDFAST_ADDRS=" + strings.Join(addrs, ","), "HOLDFAST_AUTH_TOKEN=" + siteAuthToken,
 	}
 	cmd.Env = append(cmd.Env, m.variables...)
 	output, err := cmd.CombinedOutput()
