@@ -16,8 +16,8 @@ encode() { base64 -w 0; }
 is() { if "$@" >/dev/null 2>&1; then echo true; else echo false; fi; }
 service_property() { systemctl show --value --property "$1" holdfastd; }
 
-# put NAME CONTENT stores a file for the next action.
-put() { decode "$2" >"$work/in/$(decode "$1")"; }
+# put NAME CONTENT appends to a file for the next action.
+put() { decode "$2" >>"$work/in/$(decode "$1")"; }
 
 # run ACTION ARGUMENT... replies with one line: a marker, the exit code, the output and the errors.
 run() {

@@ -19,13 +19,15 @@ import (
 //go:embed node.sh
 var nodeScript string
 
-// remoteCommand becomes root, and then runs each request on its input, which follows a line with its size.
+// remoteCommand becomes root, and then runs the frames on its input: a line with a size, and that many bytes of commands.
 const remoteCommand = `sh -c 'test "$(id -u)" = 0 || exec sudo -n sh -c "$0"; eval "$0"' 'while read -r size; do eval "$(head -c "$size")"; done'`
 
 const (
 	// requestTimeout allows for a passphrase, a package on a slow link, and a node that is slow to stop.
 	requestTimeout = 5 * time.Minute
 	maxReplyBytes  = 64 << 20
+	// chunkBytes limits the memory of the shell on the node, which keeps several copies of a frame.
+	chunkBytes = 1 << 20
 )
 
 var errSuperseded = errors.New("another run of holdfast apply has started, so this one ends")
@@ -65,7 +67,7 @@ func newSession(ctx context.Context, user, host string) connection {
 		args = append(args, "-l", user)
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	s := &session{cmd: exec.CommandContext(ctx, "ssh", append(args, "--", host, remoteCommand)...), cancel: cancel, prelude: nodeScript}
+	s := &session{cmd: exec.CommandContext(ctx, "ssh", append(args, "--", host, remoteCommand)...), cancel: cancel, prelude: frame(nodeScript)}
 	s.cmd.Stderr = &s.stderr
 	s.cmd.WaitDelay = time.Second // a jump host's ssh, or a control master, can keep the pipes open
 	stdin, inErr := s.cmd.StdinPipe()
@@ -83,18 +85,25 @@ func newSession(ctx context.Context, user, host string) connection {
 
 func encode(text string) string { return "'" + base64.StdEncoding.EncodeToString([]byte(text)) + "'" }
 
-// script returns the request as shell commands. With the braces, one that is cut short does not run.
-func (r request) script() string {
+// frame returns commands as remoteCommand reads them. With the braces, none runs if they are cut short.
+func frame(commands string) string {
+	commands = "{\n" + commands + "\n}"
+	return fmt.Sprintf("%d\n%s", len(commands), commands)
+}
+
+// frames returns the input that makes the request.
+func (r request) frames() string {
 	var text strings.Builder
-	text.WriteString("{\n")
 	for name, content := range r.files {
-		fmt.Fprintf(&text, "put %s %s\n", encode(name), encode(content))
+		for start := 0; start <= len(content); start += chunkBytes {
+			text.WriteString(frame("put " + encode(name) + " " + encode(content[start:min(start+chunkBytes, len(content))])))
+		}
 	}
-	text.WriteString("run")
+	command := "run"
 	for _, arg := range r.args {
-		text.WriteString(" " + encode(arg))
+		command += " " + encode(arg)
 	}
-	return text.String() + "\n}\n"
+	return text.String() + frame(command)
 }
 
 func (s *session) run(r request) (reply, error) {
@@ -102,10 +111,10 @@ func (s *session) run(r request) (reply, error) {
 		return reply{}, s.err
 	}
 	timer := time.AfterFunc(requestTimeout, s.cancel)
-	script := s.prelude + r.script()
+	input := s.prelude + r.frames()
 	s.prelude = ""
-	_, _ = fmt.Fprintf(s.stdin, "%d\n%s", len(script), script) // if ssh has ended, its message says why
-	var lastLine string                                        // of the login's own scripts, which may refuse it
+	_, _ = io.WriteString(s.stdin, input) // if ssh has ended, its message says why
+	var lastLine string                   // of the login's own scripts, which may refuse it
 	for s.replies.Scan() {
 		lastLine = s.replies.Text()
 		if _, text, found := strings.Cut(lastLine, "holdfast-apply "); found {

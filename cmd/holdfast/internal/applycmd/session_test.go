@@ -1,4 +1,4 @@
-//go:build unix
+//go:build linux
 
 package applycmd
 
@@ -46,12 +46,20 @@ func TestSessionSkipsABanner(t *testing.T) {
 
 func TestRequestsStayText(t *testing.T) {
 	const text = "'; echo injected; '\"$(echo injected)`echo injected`\n}"
-	const functions = `put() { for word; do printf %s "$word" | base64 -d; done; }; run() { put "$@"; }` + "\n"
-	script := request{args: []string{text, ""}, files: map[string]string{text: text}}.script()
-	if out, err := exec.Command("sh", "-c", functions+script).Output(); err != nil || string(out) != text+text+text {
-		t.Errorf("%q, %v", out, err)
+	const functions = `put() { printf %s "$2" | base64 -d; }; run() { for word; do put "" "$word"; done; }`
+	output := func(input string) string {
+		_, loop, _ := strings.Cut(remoteCommand, `"$0"' `)
+		cmd := exec.Command("sh", "-c", "sh -c "+loop)
+		cmd.Stdin = strings.NewReader(frame(functions) + input)
+		out, _ := cmd.Output()
+		return string(out)
 	}
-	if out, err := exec.Command("sh", "-c", functions+strings.TrimSuffix(script, "}\n")).Output(); err == nil || len(out) > 0 {
-		t.Errorf("a request that was cut short has printed %q (%v)", out, err)
+	content := strings.Repeat(text, chunkBytes/20)
+	input := request{args: []string{text, ""}, files: map[string]string{text: content}}.frames()
+	if out := output(input); out != content+text {
+		t.Errorf("got %d bytes, want %d", len(out), len(content+text))
+	}
+	if out := output(strings.TrimSuffix(input, "}")); out != content {
+		t.Error("a request that was cut short has run")
 	}
 }

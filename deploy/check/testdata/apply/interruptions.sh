@@ -9,7 +9,7 @@ while read -r size; do
     head -c "$size" >"request.$$"
     echo "$size"
     cat "request.$$"
-    if request="${*: -2:1} $(tail -n 2 "request.$$" | grep -E "$changes")" && ! grep -qxF "$request" seen; then
+    if request="${*: -2:1} $(grep ^run "request.$$" | grep -E "$changes")" && ! grep -qxF "$request" seen; then
         echo "$request" >>seen
         kill -KILL "$PPID"
     fi
