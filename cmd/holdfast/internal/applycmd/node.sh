@@ -152,8 +152,14 @@ install_files() {
     holdfastd check-service >/dev/null || { restore && false; }
 }
 
+# A process that is older than its program or its settings reloads too, but cannot confirm that. Its restart follows.
 reload() {
-    if is_running; then systemctl reload holdfastd || { show_log && restore && false; }; fi
+    if is_running && ! systemctl reload holdfastd && ! needs_restart; then
+        show_log
+        restore
+        systemctl reload holdfastd
+        return 1
+    fi
     rm /run/holdfast-apply.reload
 }
 

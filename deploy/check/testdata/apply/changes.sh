@@ -11,7 +11,9 @@ printed '^(Healthy|Degraded: .* slow disk)'
 start_canary
 expect_settled 3 "$OLD"
 
-# Upgrade, roll back, and upgrade.
+# Upgrade, roll back, and upgrade. One node has the new package already, and must reload before its restart.
+as_root n2 "dpkg --install --force-confold holdfast-$NEW.deb"
+succeeds 'holdfast token early --scope read --file cluster/tokens >early.token'
 for version in "$NEW" "$OLD" "$NEW"; do
     succeeds "holdfast apply cluster --package holdfast-$version.deb"
     expect_settled 3 "$version"

@@ -37,9 +37,13 @@ edit_fails 'echo export HOLDFAST_UI=off | tee -a */env >/dev/null' 'line [0-9]+'
 as_root n3 'echo info >/run/level; mount -t tmpfs tmpfs /home; cp /run/level /home/level'
 edit_fails 'echo HOLDFAST_LOG_LEVEL_FILE=/home/level >>n3/env' 'HOLDFAST_LOG_LEVEL'
 [[ $(processes n1 n2 n3) == "$before" ]] || fail "a node has restarted"
+# A reload that fails although the check has passed.
+as_root n3 'mkdir -p /run/systemd/system/holdfastd.service.d
+    printf "[Service]\nExecReload=/bin/sh -c \"! grep -q refused /etc/holdfast/tokens\"\n" >/run/systemd/system/holdfastd.service.d/reload.conf
+    systemctl daemon-reload; systemctl restart holdfastd'
+edit_fails 'holdfast token refused --scope read --file tokens >/dev/null' 'reload n3: .*failed'
 # A start that fails although the check has passed.
-as_root n3 'mkdir /run/systemd/system/holdfastd.service.d
-    printf "[Service]\nExecStartPost=/bin/sh -c \"! grep -q UI=off /etc/holdfast/env\"\n" >/run/systemd/system/holdfastd.service.d/fail.conf
+as_root n3 'printf "[Service]\nExecStartPost=/bin/sh -c \"! grep -q UI=off /etc/holdfast/env\"\n" >/run/systemd/system/holdfastd.service.d/fail.conf
     systemctl daemon-reload'
 edit_fails 'echo HOLDFAST_UI=off >>n3/env' 'restart n3: '
 as_root n3 'systemctl -q is-active holdfastd' || fail "n3 is down"
@@ -78,7 +82,7 @@ succeeds "$apply --take-over"
 # A node that is down with damaged settings is repaired first.
 as_root n2 'systemctl stop holdfastd; echo damaged >/etc/holdfast/env'
 succeeds "sed -i s/MAX_LEASE=2h/MAX_LEASE=3h/ cluster/*/env; $apply"
-[[ $(grep -Em 1 '^(start|restart)' <<<"$output") == 'start n2'* ]] || fail "n2 was not first"
+[[ $(grep -Em 1 '^(start|restart)' <<<"${output:?}") == 'start n2'* ]] || fail "n2 was not first"
 expect_settled 3 "$NEW"
 stop_canary
 
