@@ -14,7 +14,7 @@ configure() {
 
 traces() {
     find /run -maxdepth 3 -name '*holdfast*'
-    compgen -G '/tmp/*holdfastd_check*' || true
+    compgen -G '/tmp/*holdfastd_check*' || compgen -G '/var/tmp/*holdfastd_check*' || true
     systemctl list-units --all --plain --no-legend 'holdfastd_*'
     systemctl show -p MainPID -p NeedDaemonReload holdfastd
 }
@@ -40,6 +40,7 @@ compare() {
 mount --make-rshared / # as outside a container; credentials need it
 mkdir "$drop_ins" /etc/systemd/system/service.d
 dpkg --path-include='*' --no-triggers --install "${REPO:?}"/bin/release/*.deb
+mount -t tmpfs tmpfs /tmp # other tests' machines share it
 check 0
 [[ $(<check.log) == valid && -z $(ls -A /var/lib/holdfast) ]]
 
