@@ -66,6 +66,29 @@ func TestSetupAddsAndRemoves(t *testing.T) {
 	}
 }
 
+func TestSetupReplacesAMachine(t *testing.T) {
+	dir, _ := newSetup(t, setupNodes...)
+	editFolder(t, dir, "echo HOLDFAST_UI=off >>n1/env")
+	mustChangeFolder(t, dir, "--remove n1 --add n4=a.example n1=new.example")
+	verifyNode(t, dir+"/n1", "new.example")
+	verifyNode(t, dir+"/n4", "a.example")
+	for _, name := range []string{"n1", "n2", "n3", "n4"} {
+		env := mustReadFile(t, dir+"/"+name+"/env")
+		if !strings.Contains(env, "PEERS=n1=https://new.example:7621,n2=https://10.0.0.2:7621,n3=https://[fd00::3]:7621,n4=https://a.example:7621\n") ||
+			strings.Contains(env, "UI=off") != (name == "n1") {
+			t.Errorf("%s/env:\n%s", name, env)
+		}
+	}
+}
+
+func TestApplyKeepsItsOwnToken(t *testing.T) {
+	dir, _ := newSetup(t, setupNodes...)
+	editFolder(t, dir, "edit s/operate/read/ tokens")
+	if o := runCLI(t.Context(), nil, "apply", dir); o.code != 125 || !strings.Contains(o.stderr, "admin.token") {
+		t.Errorf("%+v", o)
+	}
+}
+
 func TestSetupRefusesAChange(t *testing.T) {
 	for _, test := range []struct{ damage, args, want string }{
 		{":", "--remove n9", `has no node "n9"`},
@@ -73,7 +96,8 @@ func TestSetupRefusesAChange(t *testing.T) {
 		{":", "--remove n1,n2,n3 --add 4=d 5=e 6=f", "keep one node"},
 		{":", "--add 4=d 5=e 6=f 7=g 8=h 9=i", "at most 8 nodes"},
 		{":", "--add N2=d", "given twice"},
-		{":", "--add n4=10.0.0.2 --remove n2", "the same host"},
+		{":", "--add n4=10.0.0.2", "the same host"},
+		{":", "--add n2=d", "--remove n2 --add n2=HOST"},
 		{":", "--add revisions=d", "that of a file"},
 		{"mkdir n5", "--add n4=d n5=e", "file exists"},
 		{"rm ca.key", "--add n4=d", "ca.key"},

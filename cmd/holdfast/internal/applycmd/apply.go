@@ -13,6 +13,7 @@ import (
 	"holdfast/cmd/holdfast/internal/cli"
 	"holdfast/cmd/holdfast/internal/clusterdir"
 	"holdfast/cmd/holdfast/internal/rollout"
+	"holdfast/internal/auth"
 	"holdfast/internal/base/parse"
 )
 
@@ -71,8 +72,22 @@ func (r *run) readFolder(dir string) (err error) {
 	if err == nil && !slices.Equal(parse.List(secret), r.state.Folder.Nodes[0].Secrets()) {
 		r.app.Warn("%s differs from the copies in the nodes' folders, and only those are installed", filepath.Join(dir, rollout.SecretFile))
 	}
-	r.adminToken, err = clusterdir.ReadFile(dir, clusterdir.AdminTokenFile)
-	return err
+	if r.adminToken, err = clusterdir.ReadFile(dir, clusterdir.AdminTokenFile); err != nil {
+		return err
+	}
+	return checkAdminToken(parse.Trim(r.adminToken), r.state.Folder.Nodes[0].Files[rollout.TokensFile])
+}
+
+// checkAdminToken refuses a tokens file that would lock apply out. The nodes report one that is invalid.
+func checkAdminToken(token, file string) error {
+	tokens, err := auth.Parse([]byte(file))
+	isAdmin := func(t auth.Token) bool {
+		return t.Hash == auth.HashOf([]byte(token)) && t.Scope&auth.Operate == auth.Operate
+	}
+	if err == nil && auth.LooksGenerated(token) && !slices.ContainsFunc(tokens, isAdmin) {
+		return fmt.Errorf("%s does not give the token in %s the scope operate; write a new one there with holdfast token", rollout.TokensFile, clusterdir.AdminTokenFile)
+	}
+	return nil
 }
 
 func (r *run) readPackage(path string) error {

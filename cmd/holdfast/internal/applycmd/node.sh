@@ -91,19 +91,23 @@ report() {
         \"Installed\": $(highest_version holdfastd), \"Packaged\": $packaged}"
 }
 
-# validate checks the files that were put, with the program that will read them.
+# is_valid PROGRAM ENV checks those settings together with the staged files.
+is_valid() {
+    sed "s|$etc/|$work/staged/|g" "$2" >staged/env
+    "$1" check-env --config "$2" && env -i STATE_DIRECTORY=/var/lib/holdfast "$1" --config staged/env --check-config
+} >/dev/null 2>problems
+
+# validate ACTION checks the files that were put, with the program that will read them.
 validate() {
-    program=holdfastd
-    [ ! -e package ] || program=$work/package/usr/bin/holdfastd
     rm -rf staged
     mkdir staged
     [ ! -d "$etc" ] || cp -RL "$etc/." staged
     cp -R in/. staged
-    sed "s|$etc/|$work/staged/|g" in/env >staged/env
-    if ! { "$program" check-env --config in/env && env -i STATE_DIRECTORY=/var/lib/holdfast "$(command -v "$program")" --config staged/env --check-config; } >/dev/null 2>problems; then
-        sed -E "s#($work/)?(staged|in)/##g" problems >&2
-        return 1
-    fi
+    program=$(command -v holdfastd || true)
+    # A mistake in the new settings must not hold back a revocation.
+    if [ "$1" = reload ] && is_valid "$program" "$etc/env"; then return; fi
+    [ ! -e package ] || program=$work/package/usr/bin/holdfastd
+    is_valid "$program" in/env || { sed -E "s#($work/)?(staged|in)/##g" problems >&2 && false; }
 }
 
 install_package() {
@@ -131,7 +135,7 @@ copy_files() {
     sync "$etc"
 }
 
-# restore puts back the files that the last install_files has replaced.
+# restore puts back the files that were replaced since the last reload or restart.
 restore() {
     for file in backup/*; do [ ! -e "$file" ] || copy_files backup "${file#backup/}"; done
 }
@@ -140,16 +144,19 @@ restore() {
 install_files() {
     action=$1 with_package=$2
     shift 2
-    validate
+    validate "$action"
     [ "$with_package" = false ] || install_package
-    rm -rf backup
-    mkdir backup
+    mkdir -p backup
     for name; do [ ! -e "$etc/$name" ] || cp "$etc/$name" backup; done
+    was_pending=$(is is_pending "$action")
     mark_pending "$action"
     copy_files in revision "$@"
     # New settings follow with a restart, and the service is checked then.
     cmp -s in/env "$etc/env" || return 0
-    holdfastd check-service >/dev/null || { restore && false; }
+    if holdfastd check-service >/dev/null; then return; fi
+    restore
+    "$was_pending" || rm "/run/holdfast-apply.$action"
+    return 1
 }
 
 # A process that is older than its program or its settings reloads too, but cannot confirm that. Its restart follows.
@@ -160,18 +167,22 @@ reload() {
         systemctl reload holdfastd
         return 1
     fi
-    rm /run/holdfast-apply.reload
+    rm -r /run/holdfast-apply.reload backup
 }
 
 # restart also starts. If that fails, a node that was running starts again with its previous files.
 restart() {
     was_running=$(is is_running)
     systemctl enable --quiet holdfastd
-    if systemctl restart holdfastd; then return; fi
+    if systemctl restart holdfastd; then
+        rm -r backup
+        return
+    fi
     show_log
-    if "$was_running"; then
-        restore
-        systemctl restart holdfastd
+    if "$was_running" && restore && systemctl restart holdfastd; then
+        echo "The node is running with its previous files." >&2
+    else
+        echo "The node is down. If a new package is the cause, apply the previous one." >&2
     fi
     return 1
 }

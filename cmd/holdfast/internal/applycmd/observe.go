@@ -35,7 +35,7 @@ func (m *machine) do(files map[string]string, args ...string) (string, error) {
 		return "", err
 	}
 	if r.code != 0 {
-		return r.stdout, errors.New(cmp.Or(r.stderr, fmt.Sprintf("%s has failed with exit code %d", args[0], r.code)))
+		return r.stdout, errors.New(cmp.Or(strings.TrimPrefix(r.stderr, "holdfast: "), fmt.Sprintf("%s has failed with exit code %d", args[0], r.code)))
 	}
 	return r.stdout, nil
 }
@@ -50,7 +50,7 @@ func (r *run) connect(peers rollout.Peers) error {
 		m := &machine{conn: r.dial(peer.Host), dataDir: r.state.Folder.Nodes[max(i, 0)].DataDir()}
 		r.machines[peer.Name] = m
 		greeting := "claim"
-		if r.dryRun {
+		if r.dryRun || i < 0 { // a leaver's machine may be that of a new node by now
 			greeting = "true"
 		}
 		if _, m.lost = m.do(nil, greeting); m.lost != nil && i < 0 {
@@ -122,6 +122,7 @@ func (m *machine) report() rollout.Machine {
 // observeCluster asks the running nodes for the status, until one reaches the active node.
 func (r *run) observeCluster() {
 	r.state.View, r.informant = nil, ""
+	r.viewErr = errors.New("none is running")
 	for _, peer := range r.state.Folder.Peers() {
 		// A machine of another cluster must not get the admin's token.
 		if m := r.state.Machines[peer.Name]; !m.Running || len(m.Config.Peers) == 0 || !r.state.Folder.Owns(m) {
@@ -129,7 +130,9 @@ func (r *run) observeCluster() {
 		}
 		r.informant = peer.Name
 		var view rollout.View
-		if text, err := r.cli("status", "--output", "json"); err == nil && json.Unmarshal([]byte(text), &view) == nil {
+		text, err := r.cli("status", "--output", "json")
+		r.viewErr = cmp.Or(err, json.Unmarshal([]byte(text), &view))
+		if r.viewErr == nil {
 			r.state.View = &view
 			return
 		}

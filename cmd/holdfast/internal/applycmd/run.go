@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"holdfast/cmd/holdfast/internal/cli"
@@ -34,6 +35,7 @@ type run struct {
 	state     rollout.State
 	machines  map[string]*machine
 	informant string          // the node that is asked about the cluster
+	viewErr   error           // why the state has no view
 	revision  string          // empty until the first change
 	done      map[string]bool // the completed steps, by identify
 	lastLine  string          // of the progress
@@ -73,8 +75,16 @@ func (r *run) plan() (rollout.Plan, error) {
 	return plan, err
 }
 
-// apply prints the plan, and then takes the first step of each new plan until none is left.
 func (r *run) apply(ctx context.Context) error {
+	err := r.takeSteps(ctx)
+	if outdated := r.state.WithOutdatedTokens(); err != nil && len(outdated) > 0 {
+		return fmt.Errorf("%w\nThe folder's auth tokens are not in force on %s, where a revoked one still works", err, strings.Join(outdated, ", "))
+	}
+	return err
+}
+
+// takeSteps prints the plan, and then takes the first step of each new plan until none is left.
+func (r *run) takeSteps(ctx context.Context) error {
 	plan, err := r.plan()
 	if err != nil {
 		return err
@@ -96,7 +106,8 @@ func (r *run) apply(ctx context.Context) error {
 			deadline = time.Now().Add(waitLimit)
 		case time.Now().After(deadline):
 			r.printStatus()
-			return fmt.Errorf("gave up after %s: %s\nFix the cause, and apply the folder again", explain.ShortDuration(waitLimit), awaited)
+			return fmt.Errorf("gave up after %s: %s\nFix the cause, and apply the folder again. "+
+				"If the nodes' present settings are the cause, stop their services first: a node that is down is repaired at once", explain.ShortDuration(waitLimit), awaited)
 		default:
 			r.progress(awaited)
 			time.Sleep(pollInterval)
@@ -130,6 +141,9 @@ func identify(step rollout.Step) string {
 
 // take takes a step. If it must be tried again later, awaited says why.
 func (r *run) take(step rollout.Step) (awaited string, err error) {
+	if step.Action == rollout.Wait && r.viewErr != nil {
+		return fmt.Sprintf("%s (%v)", step, r.viewErr), nil
+	}
 	if step.Action == rollout.Wait {
 		return step.String(), nil
 	}

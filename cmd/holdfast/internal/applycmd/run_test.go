@@ -19,11 +19,12 @@ import (
 
 // lab is three running nodes whose folder has a new setting. deploy/check tests real ones.
 type lab struct {
-	t     *testing.T
-	dir   string
-	nodes map[string]*labNode
-	log   []string                     // the requests that change something or ask for consent
-	fault func(entry string) (ok bool) // decides whether such a request succeeds
+	t        *testing.T
+	dir      string
+	noStatus bool
+	nodes    map[string]*labNode
+	log      []string                     // the requests that change something or ask for consent
+	fault    func(entry string) (ok bool) // decides whether such a request succeeds
 }
 
 type labNode struct {
@@ -94,6 +95,9 @@ func (n *labNode) run(r request) (reply, error) {
 		return jsonReply(map[string]any{"Files": files, "Running": true, "HasJournal": true, "Installed": 4, "NeedsRestart": n.pending})
 	case "cli":
 		n.asked = true
+		if r.args[1] == "status" && n.lab.noStatus {
+			return reply{code: 125, stderr: "holdfast: not authorized"}, nil
+		}
 		if r.args[1] == "status" {
 			view := rollout.View{Active: "a"}
 			for _, name := range labNames {
@@ -217,6 +221,49 @@ func TestTakeOverAdoptsTheOtherCopy(t *testing.T) {
 	l.write("c/env", l.nodes["c"].files["env"]+"HOLDFAST_UI=off\n")
 	output, log = l.apply()
 	expect(t, output, log, "restart c", claims+", "+restartOf("c"))
+}
+
+func TestWaitSaysWhyThereIsNoStatus(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t)
+		l.noStatus = true
+		output, log := l.apply()
+		expect(t, output, log, "ERROR gave up after 2m: wait for a node to become active (not authorized)", claims)
+	})
+}
+
+func TestFailureNamesNodesWithOutdatedTokens(t *testing.T) {
+	l := newLab(t)
+	l.write("tokens", "")
+	for _, name := range labNames {
+		l.nodes[name].files["env"] += "HOLDFAST_TOKENS_FILE=/etc/holdfast/tokens\n"
+		l.nodes[name].files["tokens"] = "revoked"
+		l.write(name+"/env", l.nodes[name].files["env"])
+	}
+	l.fault = func(entry string) bool { return entry != "install_files b" }
+	if output, _ := l.apply(); !strings.Contains(output, "auth tokens are not in force on b, c,") {
+		t.Error(output)
+	}
+}
+
+// A leaver's machine can be that of a new node, whose session its own must not end.
+func TestLeaverIsNotClaimed(t *testing.T) {
+	l := newLab(t)
+	for _, name := range labNames {
+		l.write(name+"/env", l.nodes[name].files["env"])
+	}
+	l.nodes["a"].files["env"] += "HOLDFAST_PEERS=a=a,b=b,c=c,d=c:8000\n"
+	output, log := l.apply()
+	expect(t, output, log, "restart a", claims+", "+restartOf("a"))
+}
+
+func TestRevisionsWithoutAFinalNewline(t *testing.T) {
+	l := newLab(t)
+	l.write("revisions", clusterdir.Formed)
+	l.apply()
+	if folder, err := clusterdir.Read(l.dir); err != nil || len(folder.Revisions) != 2 {
+		t.Errorf("%q, %v", folder.Revisions, err)
+	}
 }
 
 func TestOtherClusterGetsNoToken(t *testing.T) {

@@ -138,6 +138,6 @@ func Record(dir string, lines ...string) error {
 	if err != nil {
 		return err
 	}
-	_, err = out.WriteString(strings.Join(lines, "\n") + "\n")
+	_, err = out.WriteString("\n" + strings.Join(lines, "\n")) // an editor may have added or removed the last newline
 	return errors.Join(err, out.Sync(), out.Close())
 }

@@ -51,6 +51,13 @@ func (all Peers) Index(name string) int {
 // Has reports whether the named node is listed.
 func (all Peers) Has(name string) bool { return all.Index(name) >= 0 }
 
+func (all Peers) names() (names []string) {
+	for _, p := range all {
+		names = append(names, p.Name)
+	}
+	return names
+}
+
 func (all Peers) String() string {
 	var entries []string
 	for _, p := range all {

@@ -42,9 +42,7 @@ func (s *State) leaverMachine(name string) (m Machine, found bool) {
 
 // leaverNames also returns the Raft members that no node lists any more.
 func (p *planner) leaverNames() (names []string) {
-	for _, leaver := range p.leavers {
-		names = append(names, leaver.Name)
-	}
+	names = p.leavers.names()
 	if p.View != nil {
 		for _, m := range p.View.Raft.Members {
 			if m.Name != "" && !p.Folder.Peers().Has(m.Name) && !slices.Contains(names, m.Name) {
@@ -95,7 +93,8 @@ func (p *planner) newMemberChange() (c memberChange, err error) {
 		m, found := p.leaverMachine(name)
 		if !found {
 			return c, fmt.Errorf("%[1]s cannot be removed before a new node has joined, and without %[1]s no node can restart to learn of one. "+
-				"To replace its machine, give the new one the name %[1]s", name)
+				"Keep its name for the new machine: run holdfast setup with --remove for the new name and --add %[1]s=HOST, and order %s as %s in every env",
+				name, PeersSetting, joinNames(p.currentPeers().names()))
 		}
 		c.interim = append(c.interim, m.Config.With(PeersSetting, peers.String()))
 	}

@@ -19,20 +19,30 @@ type Plan struct {
 
 // NewPlan returns the steps that make the nodes match the folder, or why it is refused.
 func NewPlan(s State) (Plan, error) {
+	plan, err := s.plan()
+	unknown := s.UnknownRevisions()
+	changes := slices.DeleteFunc(slices.Clone(plan.Steps), func(step Step) bool { return step.Action == Wait })
+	if len(unknown) == 0 || s.TakeOver || (err == nil && len(changes) == 0) {
+		return plan, err
+	}
+	difference := "This one would:\n" + List(changes)
+	if err != nil {
+		difference = fmt.Sprintf("This one does not fit them:\n  %v\n", err)
+	}
+	date, _, _ := strings.Cut(slices.Max(unknown), " ")
+	return Plan{}, fmt.Errorf("this folder is behind the nodes: another copy of it was applied at %s. %s"+
+		"Use the other copy, or add --take-over to apply this one on purpose", date, difference)
+}
+
+func (s *State) plan() (Plan, error) {
 	if err := s.check(); err != nil {
 		return Plan{}, err
 	}
-	p := &planner{State: s, version: s.clusterVersion(), formed: s.hasFormed(), leavers: s.Leavers()}
+	p := &planner{State: *s, version: s.clusterVersion(), formed: s.hasFormed(), leavers: s.Leavers()}
 	p.Machines = maps.Clone(s.Machines)
 	unreached := s.unreached()
-	if err := p.plan(unreached == nil); err != nil {
+	if err := p.addSteps(unreached == nil); err != nil {
 		return Plan{}, err
-	}
-	changes := slices.DeleteFunc(slices.Clone(p.steps), func(step Step) bool { return step.Action == Wait })
-	if unknown := s.UnknownRevisions(); len(unknown) > 0 && len(changes) > 0 && !s.TakeOver {
-		date, _, _ := strings.Cut(slices.Max(unknown), " ")
-		return Plan{}, fmt.Errorf("this folder is behind the nodes: another copy of it was applied at %s. This one would:\n%s"+
-			"Use the other copy, or add --take-over to make these changes on purpose", date, List(changes))
 	}
 	return Plan{p.steps, unreached}, nil
 }
@@ -54,7 +64,7 @@ func (s *State) unreached() (err error) {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%w\nNo node is restarted meanwhile. Apply the folder again when all are back, or remove a node with holdfast setup --remove", err)
+		return fmt.Errorf("%w\nNo node is restarted meanwhile. Apply the folder again when all are back, or see docs/running/production.md#replace-add-or-remove-a-node", err)
 	}
 	return nil
 }
@@ -85,7 +95,7 @@ type planner struct {
 	steps   []Step
 }
 
-func (p *planner) plan(allReached bool) error {
+func (p *planner) addSteps(allReached bool) error {
 	// Auth tokens come first, because a revocation must not wait for anything.
 	for _, want := range p.Folder.Nodes {
 		p.reload(want, allReached)

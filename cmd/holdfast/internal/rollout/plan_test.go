@@ -40,6 +40,7 @@ func TestPlans(t *testing.T) {
 		{"a step of a rotation", three, func(c *cluster) { c.write(SecretFile, "old,new") }, "reload a[cluster-secret], reload b[cluster-secret], reload c[cluster-secret]"},
 
 		{"a setting", three, setting, "restart c?, restart b?, restart a?"},
+		{"one port", three, func(c *cluster) { c.set(PeersSetting, strings.Replace(c.Folder.Peers().String(), "7621", "7631", 1)) }, "restart c?, restart b?, restart a?"},
 		{"the active node is last", three, func(c *cluster) { setting(c); c.View.Active = "c" }, "restart b?, restart a?, restart c?"},
 		{"tokens come before settings", three, func(c *cluster) { setting(c); c.revoke(); c.install("a b") }, "reload c[tokens], restart c?"},
 		{"a restart that has not happened", three, func(c *cluster) { c.machine("b", func(m *Machine) { m.NeedsRestart = true }) }, "restart b?"},
@@ -188,13 +189,17 @@ func TestRefusals(t *testing.T) {
 		{three, func(c *cluster) { c.wipe(three); c.View = nil }, "raft.md#recover"},
 		{three, func(c *cluster) { c.usePriorityMode(); c.wipe(three); c.View = nil }, "have lost their locks"},
 
-		{three, func(c *cluster) { c.list("a c d"); c.kill("b") }, "give the new one the name b"},
+		{three, func(c *cluster) { c.list("a c d"); c.kill("b") }, "--add b=HOST, and order HOLDFAST_PEERS as a, b, c"},
 		{four, func(c *cluster) { c.list("a c d"); c.view("d", func(n *NodeView) { n.Version = "v0.2.6" }) }, "d runs v0.2.6"},
 
 		{three, func(c *cluster) {
 			otherCopy(c)
 			c.machine("*", func(m *Machine) { m.Config = m.Config.withFile(TokensFile, tokenLine("admin", 3)+tokenLine("ci", 4)) })
 		}, "applied at 2027-02-03T00:00:00Z. This one would:\n  reload a: tokens (change admin, revoke ci, add jobs)"},
+		{three, func(c *cluster) { otherCopy(c); c.list("a d b c") }, "this folder is behind the nodes"},
+		{three, func(c *cluster) { otherCopy(c); c.list("a d b c"); c.TakeOver = true }, "which is a, b, c"},
+		{three, func(c *cluster) { c.set(PeersSetting, strings.Replace(c.Folder.Peers().String(), "7621", "7631", 2)) }, "the ports of several nodes"},
+		{three, onB(func(m *Machine) { *m = blankMachine(); m.HasLog = true }), "b: the machine has locks, but no cluster secret"},
 		{three, func(c *cluster) { otherCopy(c); c.cutOff("a"); c.revoke() }, "--take-over"},
 	} {
 		c := newCluster(test.nodes)

@@ -44,6 +44,8 @@ func (s *State) checkMachine(m Machine, want Config) error {
 	case have.Settings != nil && len(have.Peers) == 0 && (m.Running || m.HasJournal):
 		return errors.New("the machine runs a single node, or has its locks; to keep them see docs/running/raft.md#turn-a-single-node-into-a-cluster, " +
 			"and to discard them docs/running/install.md#delete-a-leftover-journal")
+	case !s.Folder.Owns(m) && len(have.Secrets()) == 0:
+		return fmt.Errorf("the machine has locks, but no cluster secret; if they are this node's, copy %s from its folder to /etc/holdfast", SecretFile)
 	case !s.Folder.Owns(m):
 		return errors.New("the machine belongs to another cluster: it has locks, and another cluster secret")
 	case len(have.Peers) == 0: // its settings are damaged, and the folder has the right ones
@@ -64,11 +66,13 @@ func (s *State) checkMachine(m Machine, want Config) error {
 func (s *State) checkRolls(have, want Config) error {
 	switch {
 	case !s.keepsOrder(have.Peers, want.Peers) && s.isRaft():
-		return fmt.Errorf("%s must keep its order, with new nodes at its end", PeersSetting)
+		return fmt.Errorf("%s must keep its order, which is %s, with new nodes at its end", PeersSetting, joinNames(have.Peers.names()))
 	case !s.keepsOrder(have.Peers, want.Peers):
 		return fmt.Errorf("in priority mode, %s can change only at its end", PeersSetting)
 	case have.Peers[0].Scheme != want.Peers[0].Scheme:
 		return errors.New("TLS is turned on or off")
+	case changedPorts(have.Peers, want.Peers) > 1:
+		return errors.New("the ports of several nodes change; change one node's port in each run")
 	case !accepts(have.Secrets(), want.Secrets()) || !accepts(want.Secrets(), have.Secrets()):
 		return errors.New("the cluster secret changes in one step; see docs/running/security.md#rotate-the-cluster-secret")
 	case trusts(have, have) && !(trusts(have, want) && trusts(want, want)):
@@ -88,6 +92,15 @@ func (s *State) keepsOrder(have, want Peers) bool {
 // keepsPositions reports whether the nodes that are in both lists have the same positions in them.
 func keepsPositions(have, want Peers) bool {
 	return !slices.ContainsFunc(have, func(p Peer) bool { return want.Has(p.Name) && want.Index(p.Name) != have.Index(p.Name) })
+}
+
+func changedPorts(have, want Peers) (n int) {
+	for _, p := range have {
+		if i := want.Index(p.Name); i >= 0 && want[i].Port != p.Port {
+			n++
+		}
+	}
+	return n
 }
 
 // accepts reports whether a node with the secrets own accepts one with the secrets other.

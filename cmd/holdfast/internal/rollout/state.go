@@ -137,6 +137,17 @@ func (s *State) Leavers() (leavers Peers) {
 	return leavers
 }
 
+// WithOutdatedTokens returns the running nodes whose tokens file is older than the folder's.
+func (s *State) WithOutdatedTokens() (names []string) {
+	for _, want := range s.Folder.Nodes {
+		m := s.Machines[want.Name()]
+		if m.Running && s.Folder.Owns(m) && len(s.UnknownRevisions()) == 0 && slices.Contains(changedFiles(m.Config, want), TokensFile) {
+			names = append(names, want.Name())
+		}
+	}
+	return names
+}
+
 // UnknownRevisions returns the revisions that other copies of the folder have left on its machines.
 func (s *State) UnknownRevisions() (revisions []string) {
 	for _, m := range s.ownMachines() {

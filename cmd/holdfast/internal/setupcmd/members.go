@@ -8,105 +8,134 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"holdfast/cmd/holdfast/internal/clusterdir"
 	"holdfast/cmd/holdfast/internal/rollout"
 )
 
-// memberChange adds nodes to a folder and removes nodes from it.
+// memberChange adds nodes to a folder and removes nodes from it. A name that is both removed and
+// added keeps its position and its settings, and gets a new host and key.
 type memberChange struct {
 	dir     string
-	nodes   []node           // after the change
-	kept    []rollout.Config // the first of nodes
-	peers   rollout.Peers    // the entries of nodes
-	removed []string
+	old     rollout.Folder
+	kept    []node        // with their hosts
+	added   []node        // including those with a new host
+	peers   rollout.Peers // after the change
+	removed []string      // for good
 }
 
 func newMemberChange(dir string, f rollout.Folder, add, remove []string) (c memberChange, err error) {
-	c = memberChange{dir: dir, removed: remove}
+	c = memberChange{dir: dir, old: f}
 	for _, name := range remove {
 		if !f.Peers().Has(name) {
 			return c, fmt.Errorf("--remove: the cluster has no node %q", name)
 		}
 	}
-	var all []node
-	for i, peer := range f.Peers() {
-		n := node{peer.Name, peer.Host}
-		all = append(all, n)
-		if slices.Contains(remove, n.name) {
-			continue
+	for _, peer := range f.Peers() {
+		if !slices.Contains(remove, peer.Name) {
+			c.kept = append(c.kept, node{peer.Name, peer.Host})
 		}
-		if len(c.kept) != i && f.Nodes[0].Mode() != "raft" {
-			return c, errors.New("--remove: in priority mode, only the last nodes of the list can be removed")
-		}
-		c.nodes = append(c.nodes, n)
-		c.kept = append(c.kept, f.Nodes[i])
-		c.peers = append(c.peers, peer)
 	}
 	if len(c.kept) == 0 {
 		return c, errors.New("--remove: keep one node until the new ones have joined")
 	}
-	// A new node cannot have the name or the machine of one that has not left yet.
-	if all, err = appendNodes(all, add); err != nil {
+	for _, n := range c.kept {
+		if slices.ContainsFunc(add, func(arg string) bool { return strings.HasPrefix(arg, n.name+"=") }) {
+			return c, fmt.Errorf("--add: %[1]s exists; to give it another machine, write --remove %[1]s --add %[1]s=HOST", n.name)
+		}
+	}
+	all, err := appendNodes(slices.Clone(c.kept), add)
+	if err != nil {
 		return c, fmt.Errorf("--add: %w", err)
 	}
-	for _, n := range all[len(f.Nodes):] {
-		c.nodes = append(c.nodes, n)
-		c.peers = append(c.peers, n.peer(c.peers[0].Scheme, c.peers[0].Port))
+	c.added = all[len(c.kept):]
+	c.peers = slices.Clone(f.Peers())
+	for _, n := range c.added {
+		if i := c.peers.Index(n.name); i >= 0 {
+			c.peers[i].Host = n.host
+		} else {
+			c.peers = append(c.peers, n.peer(c.peers[0].Scheme, c.peers[0].Port))
+		}
 	}
-	return c, checkSize(len(c.nodes))
+	c.removed = slices.DeleteFunc(slices.Clone(remove), func(name string) bool {
+		return slices.ContainsFunc(c.added, func(n node) bool { return n.name == name })
+	})
+	c.peers = slices.DeleteFunc(c.peers, func(p rollout.Peer) bool { return slices.Contains(c.removed, p.Name) })
+	for i, peer := range f.Peers() {
+		if f.Nodes[0].Mode() != "raft" && c.peers.Has(peer.Name) && c.peers.Index(peer.Name) != i {
+			return c, errors.New("--remove: in priority mode, only the last nodes of the list can be removed")
+		}
+	}
+	return c, checkSize(len(c.peers))
 }
 
-// newFolders returns the folders of the added nodes. Each is a copy of the first node's, with a
-// certificate of its own. That also has the names that all other certificates share.
-func (c memberChange) newFolders(ca authority, names []string, now time.Time) (files []file, err error) {
-	var shared []string
-	for i, kept := range c.kept {
-		cert, err := readNodeCertificate(filepath.Join(c.dir, kept.Name()), ca)
+// sharedNames returns the names that the certificates of all kept nodes have, such as a load balancer's.
+func (c memberChange) sharedNames(ca authority) (shared []string, err error) {
+	for i, n := range c.kept {
+		cert, err := readNodeCertificate(filepath.Join(c.dir, n.name), ca)
 		if err != nil {
 			return nil, err
 		}
 		if i == 0 {
-			shared = slices.DeleteFunc(namesOf(cert), func(name string) bool { return name == c.nodes[0].host })
+			shared = slices.DeleteFunc(namesOf(cert), func(name string) bool { return name == n.host })
 		}
 		shared = slices.DeleteFunc(shared, func(name string) bool { return !slices.Contains(namesOf(cert), name) })
 	}
-	for _, n := range c.nodes[len(c.kept):] {
+	return shared, nil
+}
+
+// issue returns the folders of the new nodes, each a copy of the first kept node's with a key of its
+// own, and the keys and certificates to replace for the nodes with a new host.
+func (c memberChange) issue(ca authority, names []string, now time.Time) (created, replaced []file, err error) {
+	shared, err := c.sharedNames(ca)
+	if err != nil {
+		return nil, nil, err
+	}
+	model := c.old.Nodes[c.old.Peers().Index(c.kept[0].name)]
+	for _, n := range c.added {
 		pair, err := ca.newNodePair(n, slices.Concat(shared, names), now)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		content := c.kept[0].With(rollout.NodeSetting, n.name).With(rollout.PeersSetting, c.peers.String()).Files
+		if c.old.Peers().Has(n.name) {
+			replaced = append(replaced, file{filepath.Join(n.name, nodeCertFile), pair.cert, public}, file{filepath.Join(n.name, nodeKeyFile), pair.key, private})
+			continue
+		}
+		content := model.With(rollout.NodeSetting, n.name).With(rollout.PeersSetting, c.peers.String()).Files
 		content[nodeCertFile], content[nodeKeyFile] = pair.cert, pair.key
 		delete(content, tokensFile)
-		files = append(files, file{n.name, "", folder})
+		created = append(created, file{n.name, "", folder})
 		for _, name := range slices.Sorted(maps.Keys(content)) {
-			files = append(files, file{filepath.Join(n.name, name), content[name], private})
+			created = append(created, file{filepath.Join(n.name, name), content[name], private})
 		}
 	}
-	return files, nil
+	return created, replaced, nil
 }
 
 var addressesPattern = regexp.MustCompile(`(?m)^export HOLDFAST_ADDRS=.*$`)
 
-// write creates the new folders, changes the lists, and deletes the folders of the removed nodes.
-func (c memberChange) write(newFolders []file) error {
-	var lists []file
-	for _, kept := range c.kept {
-		env := kept.With(rollout.PeersSetting, c.peers.String()).Files[rollout.EnvFile]
-		lists = append(lists, file{filepath.Join(kept.Name(), rollout.EnvFile), env, private})
+// write creates and replaces those files, changes the lists, and deletes the folders of the removed nodes.
+func (c memberChange) write(created, replaced []file) error {
+	var nodes []node
+	for _, peer := range c.peers {
+		nodes = append(nodes, node{peer.Name, peer.Host})
+		if i := c.old.Peers().Index(peer.Name); i >= 0 {
+			env := c.old.Nodes[i].With(rollout.PeersSetting, c.peers.String()).Files[rollout.EnvFile]
+			replaced = append(replaced, file{filepath.Join(peer.Name, rollout.EnvFile), env, private})
+		}
 	}
 	adminEnv, err := clusterdir.ReadFile(c.dir, adminEnvFile)
 	if err != nil {
 		return err
 	}
-	lists = append(lists, file{adminEnvFile, addressesPattern.ReplaceAllLiteralString(adminEnv, "export HOLDFAST_ADDRS="+addresses(c.nodes)), private})
-	if err := createAll(c.dir, newFolders); err != nil {
+	replaced = append(replaced, file{adminEnvFile, addressesPattern.ReplaceAllLiteralString(adminEnv, "export HOLDFAST_ADDRS="+addresses(nodes)), private})
+	if err := createAll(c.dir, created); err != nil {
 		return err
 	}
-	if err := replaceAll(c.dir, lists); err != nil {
-		removeAll(c.dir, newFolders)
+	if err := replaceAll(c.dir, replaced); err != nil {
+		removeAll(c.dir, created)
 		return err
 	}
 	for _, name := range c.removed {

@@ -50,6 +50,7 @@ settings, edit the env file in each node's folder.`,
 		Example: `  holdfast setup cluster n1=n1.example n2=n2.example n3=n3.example
   holdfast setup cluster --add n4=n4.example n5=n5.example
   holdfast setup cluster --remove n2
+  holdfast setup cluster --remove n3 --add n3=new.example  # another machine
   holdfast setup cluster --renew  # the node certificates last a year`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := s.readArguments(args, cmd.Flags().Changed("max-lease")); err != nil {
@@ -145,22 +146,22 @@ func (s *setup) runChange() error {
 	if err != nil {
 		return err
 	}
-	var newFolders []file
+	var created, replaced []file
 	applyFlags := ""
 	if s.add {
 		ca, err := s.openAuthority()
 		if err != nil {
 			return err
 		}
-		if newFolders, err = change.newFolders(ca, s.names, time.Now()); err != nil {
+		if created, replaced, err = change.issue(ca, s.names, time.Now()); err != nil {
 			return err
 		}
 		applyFlags = " --package FILE"
 	}
-	if err := change.write(newFolders); err != nil {
+	if err := change.write(created, replaced); err != nil {
 		return err
 	}
-	s.report(fmt.Sprintf("The folder has %d nodes now", len(change.nodes)), applyFlags)
+	s.report(fmt.Sprintf("The folder has %d nodes now", len(change.peers)), applyFlags)
 	return nil
 }
 

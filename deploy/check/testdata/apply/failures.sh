@@ -20,9 +20,9 @@ succeeds 'cp .ssh/known_hosts known_hosts; sed -i "/^db7/d" .ssh/known_hosts'
 fails "$apply" 'Host key verification failed'
 succeeds 'cp known_hosts .ssh/'
 
-# edit_fails COMMANDS PATTERN: apply fails for a folder that they have changed, and the node's files stay as they were.
+# edit_fails COMMANDS PATTERN [FILES]: apply fails for a folder that they have changed, and the files of n3 stay as they were.
 edit_fails() {
-    local files='cat /etc/holdfast/{env,tokens,cluster-secret}' old
+    local files="cd /etc/holdfast; cat ${3:-env tokens cluster-secret}" old
     old=$(as_root n3 "$files")
     fails "cp -a cluster edited; cd edited; $1; cd ..; holdfast apply edited" "$2"
     as_user 'cp edited/revisions cluster/; rm -r edited'
@@ -36,7 +36,12 @@ edit_fails 'echo export HOLDFAST_UI=off | tee -a */env >/dev/null' 'line [0-9]+'
 # Only the service's sandbox hides this file.
 as_root n3 'echo info >/run/level; mount -t tmpfs tmpfs /home; cp /run/level /home/level'
 edit_fails 'echo HOLDFAST_LOG_LEVEL_FILE=/home/level >>n3/env' 'HOLDFAST_LOG_LEVEL'
+succeeds "$apply"
 [[ $(processes n1 n2 n3) == "$before" ]] || fail "a node has restarted"
+# A mistake in the settings does not hold back the auth tokens.
+edit_fails 'holdfast token typo --scope read --file tokens >../typo.token; echo HOLDFAST_UI=bright >>n3/env' 'restart n3: ' env
+accepts_token 3 typo.token || fail "n3 lacks the new token"
+succeeds "$apply"
 # A reload that fails although the check has passed.
 as_root n3 'mkdir -p /run/systemd/system/holdfastd.service.d
     printf "[Service]\nExecReload=/bin/sh -c \"! grep -q refused /etc/holdfast/tokens\"\n" >/run/systemd/system/holdfastd.service.d/reload.conf

@@ -10,7 +10,7 @@ for secret in '$old,a-new-cluster-secret' 'a-new-cluster-secret,$old' a-new-clus
 done
 
 # n3 moves to a blank machine with another host.
-succeeds 'sed -i s/db7/10.0.0.4/ cluster/*/env cluster/admin.env; holdfast setup cluster --renew; . cluster/admin.env'
+succeeds 'holdfast setup cluster --remove n3 --add n3=10.0.0.4; . cluster/admin.env'
 fails "holdfast apply cluster --package holdfast-$NEW.deb" 'a node of that name is running elsewhere'
 as_root n3 'systemctl disable --now holdfastd'
 succeeds "holdfast apply cluster --package holdfast-$NEW.deb"
