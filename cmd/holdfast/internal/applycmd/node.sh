@@ -141,11 +141,12 @@ restore() {
 }
 
 # install_files ACTION WITH_PACKAGE NAME... installs those of the files that were put. ACTION must follow.
+# It prints a warning, if there is one.
 install_files() {
     action=$1 with_package=$2
     shift 2
     validate "$action"
-    [ "$with_package" = false ] || install_package
+    [ "$with_package" = false ] || install_package >/dev/null
     mkdir -p backup
     for name; do [ ! -e "$etc/$name" ] || cp "$etc/$name" backup; done
     was_pending=$(is is_pending "$action")
@@ -153,7 +154,14 @@ install_files() {
     copy_files in revision "$@"
     # New settings follow with a restart, and the service is checked then.
     cmp -s in/env "$etc/env" || return 0
-    if holdfastd check-service >/dev/null; then return; fi
+    verdict=0
+    holdfastd check-service >/dev/null 2>problems || verdict=$?
+    # With 1 it cannot check, as behind a wrapper script. The files are valid, and come back if the node refuses them.
+    if [ "$verdict" -le 1 ]; then
+        [ "$verdict" = 0 ] || cat problems
+        return
+    fi
+    cat problems >&2
     restore
     "$was_pending" || rm "/run/holdfast-apply.$action"
     return 1

@@ -158,28 +158,37 @@ func (r *run) take(step rollout.Step) (awaited string, err error) {
 		return awaited, nil
 	}
 	r.progress(step.String())
-	m := r.machines[step.Node]
 	files := map[string]string{revisionFile: r.revision}
 	maps.Copy(files, step.Config.Files)
 	switch step.Action {
 	case rollout.Remove:
 		_, err = r.cli("member", "remove", step.Node, "--yes")
 	case rollout.Stop:
-		_, err = m.do(files, "stop")
+		_, err = r.machines[step.Node].do(files, "stop")
 	default:
-		action := "restart"
-		if step.Action == rollout.Reload {
-			action = "reload"
-		}
-		if _, err := m.do(files, slices.Concat([]string{"install_files", action, strconv.FormatBool(step.Package)}, step.Files)...); err != nil {
-			return "", err
-		}
-		if awaited := r.askConsent(step); awaited != "" { // the installation has taken time
-			return awaited, nil
-		}
-		_, err = m.do(nil, action)
+		awaited, err = r.install(step, files)
 	}
-	r.done[identify(step)] = true
+	r.done[identify(step)] = awaited == ""
+	return awaited, err
+}
+
+// install installs the files of a step, and makes the node read them.
+func (r *run) install(step rollout.Step, files map[string]string) (awaited string, err error) {
+	m, action := r.machines[step.Node], "restart"
+	if step.Action == rollout.Reload {
+		action = "reload"
+	}
+	warning, err := m.do(files, slices.Concat([]string{"install_files", action, strconv.FormatBool(step.Package)}, step.Files)...)
+	if err != nil {
+		return "", err
+	}
+	if warning != "" {
+		r.app.Warn("%s: %s", step.Node, strings.TrimSpace(warning))
+	}
+	if awaited := r.askConsent(step); awaited != "" { // the installation has taken time
+		return awaited, nil
+	}
+	_, err = m.do(nil, action)
 	return "", err
 }
 

@@ -22,6 +22,12 @@ stop_canary
 succeeds 'echo HOLDFAST_TLS_CLIENT_CA=/etc/holdfast/ca.crt | tee -a cluster/*/env; holdfast apply cluster'
 printed '3 of 3 voters reachable'
 
+# A service that check-service cannot check.
+as_root n2 'mkdir /run/systemd/system/holdfastd.service.d
+    printf "[Service]\nExecStart=\nExecStart=/usr/bin/env holdfastd\n" >/run/systemd/system/holdfastd.service.d/wrapper.conf; systemctl daemon-reload'
+succeeds 'echo HOLDFAST_UI=off >>cluster/n2/env; holdfast apply cluster'
+printed '^holdfast: n2: .*cannot check'
+
 # The admin's own token.
 succeeds 'holdfast token admin --revoke --file cluster/tokens
     holdfast token admin --scope operate --file cluster/tokens >cluster/admin.token; holdfast apply cluster'
