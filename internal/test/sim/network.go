@@ -126,7 +126,7 @@ func (w *world) dial(from, to *process) {
 	if !to.up {
 		w.after(2*w.latency(), func() {
 			if up() && !to.up {
-				from.deliverInput(replica.DialFailed{Peer: from.rankOf(to), Refused: true})
+				from.deliverInput(replica.DialFailed{Peer: from.rankOf(to), Refused: from.hadLink[to.rank]})
 			}
 		})
 		return
@@ -148,6 +148,7 @@ func (l *peerConn) establish(end int) {
 	l.established[end] = true
 	n := l.ends[end]
 	n.peerConns = append(n.peerConns, l)
+	n.hadLink[l.ends[1-end].rank] = true
 	n.deliverInput(replica.LinkUp{Link: l.id, Dialled: end == 0})
 	l.resumeDelivery(1 - end)
 }

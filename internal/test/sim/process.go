@@ -29,6 +29,7 @@ type process struct {
 	machine       *replica.Machine // the node's engine, for inspection
 	table         *locks.Table     // the node's table, for inspection
 	peerConns     []*peerConn
+	hadLink       [replica.MaxNodes]bool // since its start; only then does a refused connection prove a death
 	pullScheduled map[replica.LinkID]bool
 	tokenMark     locks.Token // survives restarts
 	journalFile   journalFile // survives restarts
