@@ -57,14 +57,11 @@ func truncate(s string, n int) string {
 }
 
 // handleRefuse closes a link that the peer has refused. A new process whose name is already in use
-// exits.
+// exits. The Hello that came before names the peer; msg.From is a rank in the sender's list.
 func (m *peerMesh) handleRefuse(l *link, msg *Refuse) {
 	r := l.peer
-	if l.outdatedHello != nil { // msg.From is a rank in the sender's list
+	if l.outdatedHello != nil {
 		r = l.outdatedHello.Rank
-	}
-	if r == Nobody && msg.From != m.self && int(msg.From) < len(m.cfg.Names) {
-		r = msg.From
 	}
 	m.recordRefusal(r, msg.Code, "by the peer: "+msg.Code.String()+": "+msg.Text)
 	worked := r != Nobody && m.peers[r].link == l.id && m.peers[r].everHeard && m.peers[r].lastHeardAt >= m.peers[r].linkSince
