@@ -1,7 +1,9 @@
 package main
 
 import (
+	"bufio"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +19,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"holdfast/internal/daemon/certs/certstest"
 	"holdfast/internal/daemon/config"
 	"holdfast/internal/locks"
 	"holdfast/internal/test/harness"
@@ -340,5 +343,62 @@ func TestBurstAtTheConnectionLimit(t *testing.T) {
 				t.Fatalf("%s descriptors: connection %d got %q, %v", descriptors, i, got, err)
 			}
 		}
+	}
+}
+
+// A TLS client gets its 503 only after a handshake, so the whole burst needs spare connections.
+func TestBurstOverTLSAtTheConnectionLimit(t *testing.T) {
+	t.Parallel()
+	harness.Need(t, "sh")
+	ca := certstest.New(t, "ca")
+	cert, addr := ca.Issue(t, certstest.Valid, "127.0.0.1"), harness.ReserveAddr(t)
+	client := clientTLSConfig(t, ca)
+	client.ServerName = "127.0.0.1"
+	for _, tt := range []struct {
+		name, descriptors string
+		vars              []string
+	}{
+		{"the limit comes from the descriptors", "256", nil},
+		{"clients at the address of a forwarding peer", "1024", []string{
+			"HOLDFAST_MAX_CONNECTIONS=10", "HOLDFAST_HTTP_STANDBY=forward", "HOLDFAST_HTTP_ADDR=" + addr, "HOLDFAST_TLS_CA=" + ca.File,
+			"HOLDFAST_CLUSTER_SECRET=the-cluster-secret", "HOLDFAST_NATIVE_ADDR=" + harness.ReserveAddr(t),
+			"HOLDFAST_PEERS=n1=https://" + addr + ",n2=https://" + harness.ReserveAddr(t),
+		}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			cmd := exec.Command("sh", "-c", "ulimit -n "+tt.descriptors+` && exec "$0"`, harness.Holdfastd.Path())
+			d := launchCommand(t, cmd, append(tlsEnv(cert), tt.vars...)...)
+			d.nativeAddr, d.httpAddr = harness.AwaitListening(t, d.log)
+			connect := func() net.Conn {
+				nc, err := tls.Dial("tcp", d.httpAddr, client)
+				if err != nil {
+					t.Fatal(err)
+				}
+				t.Cleanup(func() { nc.Close() })
+				nc.SetDeadline(time.Now().Add(harness.Timeout))
+				return nc
+			}
+			get := func(nc net.Conn, path string) string {
+				fmt.Fprintf(nc, "GET %s HTTP/1.1\r\nHost: localhost\r\n\r\n", path)
+				line, _ := bufio.NewReader(nc).ReadString('\n')
+				return line
+			}
+			harness.Poll(t, "an active node", func() bool {
+				nc := connect()
+				defer nc.Close()
+				return strings.Contains(get(nc, "/active"), "200")
+			})
+			for strings.Contains(get(connect(), "/v1/node"), "200") { // until the limit
+			}
+			var burst []net.Conn
+			for range 100 {
+				burst = append(burst, connect())
+			}
+			for i, nc := range burst {
+				if got := get(nc, "/v1/node"); !strings.Contains(got, "503") {
+					t.Fatalf("connection %d got %q", i, got)
+				}
+			}
+		})
 	}
 }

@@ -18,20 +18,20 @@ import (
 // per peer, doubled for headroom.
 const peerReserveSize = 32
 
-// maxForwarderReserve limits the reserve for the addresses of forwarding standbys, which open a connection
-// for each request of a burst.
-const maxForwarderReserve = 1024
+// maxReserveSize limits each reserve.
+const maxReserveSize = 1024
 
-// admitToReserve accepts a connection that exceeds a limit, in case it is a peer's. A node that can
-// forward has a descriptor for that per connection, and the larger reserve uses those while it is active.
+// admitToReserve accepts a connection that exceeds a limit, in case it is a peer's. Forwarding
+// standbys open a connection for each request of a burst, so their addresses have a larger reserve. It uses the
+// descriptors that an active node does not need for forwarding.
 func (s *Server) admitToReserve(nc net.Conn, reached node.Limit) *trackedConn {
-	reserve, size := &s.peerReserve, max(s.cfg.SpareConnections, peerReserveSize)
+	reserve, size := &s.peerReserve, peerReserveSize
 	if s.cfg.Standby == Forward && s.cfg.IsPeer != nil && s.cfg.IsPeer(remoteIP(nc)) && s.activeNode().Here {
-		reserve, size = &s.forwarderReserve, min(max(s.cfg.MaxConnections, peerReserveSize), maxForwarderReserve)
+		reserve, size = &s.forwarderReserve, max(s.cfg.MaxConnections, peerReserveSize)
 	}
 	c := &trackedConn{Conn: nc, stream: socket.Wrap(nc, nc), exceededLimit: reached}
 	s.meterHeaders(c)
-	if oldest := reserve.admit(c, size); oldest != nil {
+	if oldest := reserve.admit(c, min(size+s.cfg.SpareConnections, maxReserveSize)); oldest != nil {
 		s.evict(oldest)
 	}
 	return c

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"bytes"
 	"io"
 	"net"
 	"net/http"
@@ -168,4 +169,27 @@ func TestPeerReserveSlots(t *testing.T) {
 			t.Fatalf("after %d: %d places taken, want %d", i, n, want)
 		}
 	}
+}
+
+// A 503 says that nothing was done, so an evicted request gets it only if it will not be executed.
+func TestEvictedRequestIsRefusedOrExecuted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, _ := newClusterPipeServer(t, 0)
+		defer p.shutdown()
+		for _, executing := range []bool{true, false} {
+			clientEnd, serverEnd := net.Pipe()
+			c := &trackedConn{Conn: serverEnd, exceededLimit: node.LimitConnections}
+			if executing && !p.server.claimResponse(c) {
+				t.Error("a request that was not refused is not executed")
+			}
+			go p.server.evict(c)
+			sent, _ := io.ReadAll(clientEnd)
+			if refused := bytes.HasPrefix(sent, []byte("HTTP/1.1 503")); refused == executing {
+				t.Errorf("executing: %t, and the client got %q", executing, sent)
+			}
+			if !executing && p.server.claimResponse(c) {
+				t.Error("a request is executed after its 503")
+			}
+		}
+	})
 }

@@ -11,6 +11,8 @@ import (
 // 18 for listeners, the log, the data directory and certificates.
 const reservedDescriptors = 128
 
+const minSpareDescriptors, maxSpareDescriptors = 96, 1024
+
 // ConnectionLimit returns HOLDFAST_MAX_CONNECTIONS, lowered to fit the file descriptor limit (Go
 // has already raised the soft limit to the hard one). Refusing a client with an error message is
 // better than a failed accept.
@@ -25,11 +27,15 @@ func (c *Config) descriptorsPerConn() int {
 	return 1
 }
 
-// SpareConnections returns how many HTTP connections beyond the limit the node has the descriptors and
-// the memory to refuse at once.
+// SpareConnections returns how many more connections beyond the limit each reserve of the HTTP port has the
+// descriptors and the memory to refuse at once.
 func (s *Settings) SpareConnections() int {
 	used := uint64(s.ConnectionLimit()*s.descriptorsPerConn()) + reservedDescriptors
-	spare := min(max(descriptorLimit(), used)-used, 1024)
+	spare := max(descriptorLimit(), used) - used
+	if s.forwards() {
+		spare /= 2 // the addresses of peers have a reserve of their own
+	}
+	spare = min(spare, maxSpareDescriptors)
 	if memory := s.MemoryLimit(); memory > 0 {
 		spare = min(spare, uint64(memory>>20))
 	}
@@ -43,11 +49,12 @@ func (c *Config) forwards() bool {
 	return (c.HTTPStandby == "forward" && len(c.Peers) > 0) || c.RelaysNative()
 }
 
+// fitConnections leaves about an eighth of the descriptors spare, because a TLS client beyond the limit
+// needs one until it has had its 503.
 func fitConnections(wanted, descriptorsPerConn int, descriptors uint64) int {
-	if descriptors <= reservedDescriptors {
-		return 1
-	}
-	return int(min(uint64(wanted), max((descriptors-reservedDescriptors)/uint64(descriptorsPerConn), 1)))
+	free := max(descriptors, reservedDescriptors) - reservedDescriptors
+	free -= min(max(free/8, minSpareDescriptors), maxSpareDescriptors, free-free/4)
+	return int(min(uint64(wanted), max(free/uint64(descriptorsPerConn), 1)))
 }
 
 // fitLimitsToMemory lowers the default limits so that a full node fits in memory bytes. Keys and
