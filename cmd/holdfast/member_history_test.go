@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/internal/base/membership"
 	"holdfast/internal/test/harness"
 )
 
@@ -43,9 +44,9 @@ func (c *copyingCluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		json.NewEncoder(w).Encode(httpapi.Node{Name: name, HistoryCopy: state})
 		return
 	}
-	var view httpapi.Cluster
+	var view membership.View
 	for i, role := range []string{"active", "standby"} {
-		m := httpapi.Member{Name: fmt.Sprint("n", i), Alive: true, Role: role, Synced: i == 0 || c.unsynced == nil || !c.unsynced(c.polls)}
+		m := membership.Peer{Name: fmt.Sprint("n", i), Alive: true, Role: role, Synced: i == 0 || c.unsynced == nil || !c.unsynced(c.polls)}
 		m.Self = m.Name == name
 		view.Nodes = append(view.Nodes, m)
 	}

@@ -1,16 +1,20 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"strconv"
 	"syscall"
 	"time"
+
+	"holdfast/internal/daemon/config"
 )
 
 // A signal has no response, so "holdfastd reload" connects to a socket instead, and the node reloads and
@@ -18,24 +22,22 @@ import (
 
 const reloadTimeout = 30 * time.Second
 
-type reloadResult struct {
-	Error       string // empty if the reload succeeded
-	Environment []byte // the node's credentialsDigest
-}
+type reloadResult struct{ Error string } // empty if the reload succeeded
 
 func reloadSocket(pid int) string { return fmt.Sprint("@holdfastd/reload/", pid) }
 
-// credentialsDigest summarizes the variables that give this process its auth tokens and cluster secrets.
+// credentialsDigest summarizes the variables of config.Credentials. The command sends it to the node, because
+// systemd reads EnvironmentFile= again only for the command.
 func credentialsDigest() []byte {
 	sum := sha256.New()
-	for _, name := range []string{"AUTH_TOKEN", "AUTH_TOKEN_FILE", "TOKENS_FILE", "CLUSTER_SECRET", "CLUSTER_SECRET_FILE"} {
-		fmt.Fprintf(sum, "%q", os.Getenv("HOLDFAST_"+name))
+	for _, name := range config.Credentials {
+		fmt.Fprintf(sum, "%q%q", os.Getenv(name), os.Getenv(name+"_FILE"))
 	}
 	return sum.Sum(nil)
 }
 
 // serveReloads calls reload for each connection from root or this user, until stop is called.
-func serveReloads(reload func() error) (stop func()) {
+func serveReloads(reload func(environmentChanged bool) error) (stop func()) {
 	ln, err := net.Listen("unix", reloadSocket(os.Getpid()))
 	if err != nil {
 		return func() {} // requestReload falls back to SIGHUP, and says so
@@ -53,13 +55,18 @@ func serveReloads(reload func() error) (stop func()) {
 	})
 }
 
-func respondToReload(nc net.Conn, reload func() error) {
+func respondToReload(nc net.Conn, reload func(bool) error) {
 	defer nc.Close()
 	if peer, err := peerOf(nc); err != nil || (peer.Uid != 0 && int(peer.Uid) != os.Geteuid()) {
 		return
 	}
-	result := reloadResult{Environment: credentialsDigest()}
-	if err := reload(); err != nil {
+	digest := make([]byte, sha256.Size)
+	nc.SetDeadline(time.Now().Add(5 * time.Second)) // a shutdown waits for this
+	if _, err := io.ReadFull(nc, digest); err != nil {
+		return
+	}
+	var result reloadResult
+	if err := reload(!bytes.Equal(digest, credentialsDigest())); err != nil {
 		result.Error = err.Error()
 	}
 	nc.SetDeadline(time.Now().Add(time.Second))
@@ -81,14 +88,13 @@ func requestReload() error {
 	}
 	defer nc.Close()
 	nc.SetDeadline(time.Now().Add(reloadTimeout))
+	_, _ = nc.Write(credentialsDigest()) // if that fails, there is no result
 	var result reloadResult
 	switch err := json.NewDecoder(nc).Decode(&result); {
 	case err != nil:
 		return fmt.Errorf("no result from the node, which may be stopping or run as another user: %w", err)
 	case result.Error != "":
 		return errors.New(result.Error)
-	case string(result.Environment) != string(credentialsDigest()): // systemd reads EnvironmentFile= again only for this command
-		return errors.New("a variable for auth tokens or the cluster secret has changed in the service's environment, which needs a restart")
 	}
 	return nil
 }

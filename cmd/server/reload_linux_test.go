@@ -6,10 +6,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"holdfast/internal/auth"
+	"holdfast/internal/daemon/certs/certstest"
 	"holdfast/internal/test/harness"
 )
 
@@ -61,7 +64,6 @@ func TestReloadCommand(t *testing.T) {
 		write(tt.file, good[tt.file])
 		expect("", "0", env...)
 	}
-	expect("needs a restart", "0", append(env, "HOLDFAST_TOKENS_FILE=another")...)
 
 	write("TOKENS_FILE", "")
 	expect("", "0", env...)
@@ -70,26 +72,102 @@ func TestReloadCommand(t *testing.T) {
 	}
 }
 
+// wantReloadGauges checks which of the two conditions of a reload the node has.
+func wantReloadGauges(t *testing.T, metrics string, failed, restartNeeded int) {
+	t.Helper()
+	for _, want := range []string{fmt.Sprint("holdfast_reload_failed ", failed), fmt.Sprint("holdfast_restart_needed ", restartNeeded)} {
+		if !strings.Contains(metrics, "\n"+want+"\n") {
+			t.Errorf("the metrics lack %q", want)
+		}
+	}
+}
+
+// The node cannot read a changed environment, so only a restart repairs it, even if the old file is gone.
+func TestChangedEnvironmentNeedsARestart(t *testing.T) {
+	t.Parallel()
+	const token = "the-single-token"
+	for _, variable := range []string{"HOLDFAST_AUTH_TOKEN_FILE", "HOLDFAST_TLS_KEY"} {
+		ca := certstest.New(t, "ca")
+		tokenFile := filepath.Join(t.TempDir(), "token")
+		os.WriteFile(tokenFile, []byte(token), 0o600)
+		env := append(tlsEnv(ca.Issue(t, certstest.Valid, "127.0.0.1")), "HOLDFAST_AUTH_TOKEN_FILE="+tokenFile)
+		d := startProcess(t, env...)
+		pid := d.process.Cmd.Process.Pid
+		awaitReloadSocket(t, pid)
+		expect := func(reason string, failed, restartNeeded int, changed ...string) {
+			t.Helper()
+			if out, ok := runReload(pid, slices.Concat(env, changed)...); ok != (reason == "") || !strings.Contains(out, reason) {
+				t.Errorf("%s: succeeded: %t, with %q; want the reason %q", variable, ok, out, reason)
+			}
+			metrics, _ := getPage(t, d, "/metrics", clientTLSConfig(t, ca), token)
+			wantReloadGauges(t, metrics, failed, restartNeeded)
+		}
+		i := slices.IndexFunc(env, func(v string) bool { return strings.HasPrefix(v, variable+"=") })
+		file := strings.TrimPrefix(env[i], variable+"=")
+
+		expect("needs a restart", 0, 1, env[i]+".moved")
+		os.Rename(file, file+".moved")
+		expect("no such file", 1, 0)
+		expect("needs a restart", 0, 1, env[i]+".moved")
+		os.Rename(file+".moved", file)
+		expect("", 0, 0)
+	}
+}
+
 func TestReloadCannotTurnAuthenticationOn(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "env")
 	os.WriteFile(file, nil, 0o600)
 	d := launchCommand(t, exec.Command(harness.Holdfastd.Path(), "--config", file))
-	harness.Poll(t, "a reload", func() bool {
-		return strings.Contains(d.log.Text(), "started") && hasReloadSocket(d.process.Cmd.Process.Pid)
-	})
-	os.WriteFile(file, []byte("HOLDFAST_AUTH_TOKEN=the-single-token\n"), 0o600)
-	if out, ok := runReload(d.process.Cmd.Process.Pid); ok || !strings.Contains(out, "authentication on or off needs a restart") {
-		t.Errorf("succeeded: %t, with %q", ok, out)
+	_, addr := harness.AwaitListening(t, d.log)
+	awaitReloadSocket(t, d.process.Cmd.Process.Pid)
+	for _, tt := range []struct {
+		text, reason          string
+		failed, restartNeeded int
+	}{
+		{"HOLDFAST_AUTH_TOKEN=the-single-token\n", "needs a restart", 0, 1},
+		{"HOLDFAST_AUTH_TOKEN=short\n", "HOLDFAST_AUTH_TOKEN", 1, 0},
+		{"", "", 0, 0},
+	} {
+		os.WriteFile(file, []byte(tt.text), 0o600)
+		if out, ok := runReload(d.process.Cmd.Process.Pid); ok != (tt.reason == "") || !strings.Contains(out, tt.reason) {
+			t.Errorf("%q: succeeded: %t, with %q", tt.text, ok, out)
+		}
+		_, metrics := httpRequest(t, "GET", "http://"+addr+"/metrics")
+		wantReloadGauges(t, metrics, tt.failed, tt.restartNeeded)
 	}
 }
 
-func hasReloadSocket(pid int) bool {
-	nc, err := dialReloadSocket(pid)
-	if err == nil {
-		nc.Close()
+func TestAnotherUserCannotReload(t *testing.T) {
+	t.Parallel()
+	harness.NeedRoot(t, "running the command as another user")
+	d := startProcess(t)
+	awaitReloadSocket(t, d.process.Cmd.Process.Pid)
+	program, err := os.Open(harness.Holdfastd.Path()) // its directory is closed to that user
+	if err != nil {
+		t.Fatal(err)
 	}
-	return err == nil
+	defer program.Close()
+	cmd := exec.Command("/proc/self/fd/3", "reload")
+	cmd.ExtraFiles = []*os.File{program}
+	cmd.Env = []string{fmt.Sprint("MAINPID=", d.process.Cmd.Process.Pid)}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
+	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "no result from the node") {
+		t.Errorf("got %q, %v", out, err)
+	}
+	if strings.Contains(d.log.Text(), "reloaded") {
+		t.Error("the node has reloaded")
+	}
+}
+
+func awaitReloadSocket(t *testing.T, pid int) {
+	harness.Poll(t, "the socket for reloads", func() bool {
+		nc, err := dialReloadSocket(pid)
+		if err == nil {
+			nc.Close()
+		}
+		return err == nil
+	})
 }
 
 // A node of an earlier release still gets its signal. Another process cannot report in its place.

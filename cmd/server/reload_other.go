@@ -4,6 +4,6 @@ package main
 
 import "errors"
 
-func serveReloads(func() error) (stop func()) { return func() {} }
+func serveReloads(func(bool) error) (stop func()) { return func() {} }
 
 func requestReload() error { return errors.New("this command needs Linux") }

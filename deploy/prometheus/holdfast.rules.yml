@@ -103,6 +103,14 @@ groups:
         annotations:
           summary: A reload has failed on {{ $labels.instance }}. A revoked auth token may still work, and the node would not start again.
 
+      - alert: HoldfastRestartNeeded
+        expr: holdfast_restart_needed == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: Changed credentials wait for a restart of {{ $labels.instance }}. A revoked auth token may still work.
+
       # Every rotation of auth tokens passes through this state.
       - alert: HoldfastAuthDiffers
         expr: max by (job) (holdfast_auth_differs) == 1

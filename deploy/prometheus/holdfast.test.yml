@@ -330,6 +330,21 @@ tests:
               summary: A reload has failed on n1. A revoked auth token may still work, and the node would not start again.
       - {alertname: HoldfastReloadFailed, eval_time: 7m}
 
+  - name: changed credentials wait for a restart
+    interval: 1m
+    input_series:
+      - series: holdfast_restart_needed{job="holdfast", instance="n1"}
+        values: 0 1x4 0x4
+    alert_rule_test:
+      - {alertname: HoldfastRestartNeeded, eval_time: 1m}
+      - alertname: HoldfastRestartNeeded
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: holdfast, instance: n1}
+            exp_annotations:
+              summary: Changed credentials wait for a restart of n1. A revoked auth token may still work.
+      - {alertname: HoldfastRestartNeeded, eval_time: 7m}
+
   - name: a rotation of auth tokens, and later one that is left unfinished
     interval: 1m
     input_series:

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -365,6 +366,39 @@ func TestFailedAutomaticReloadIsReported(t *testing.T) {
 			if got := w.report().ReloadFailed; got != (text == "{") {
 				w.t.Errorf("ReloadFailed is %t with %q", got, text)
 			}
+		}
+	})
+}
+
+// The poll applies only the token files, so it must not end the failure of a reload of everything.
+func TestPollDoesNotClearAFailedReload(t *testing.T) {
+	level := filepath.Join(t.TempDir(), "level")
+	os.WriteFile(level, []byte("info"), 0o600)
+	withWatchedTokens(t, func(w *watchedTokens) {
+		w.write(level, "loud")
+		w.Reload()
+		w.write(level, "debug")
+		w.write("tokens", tokenLine("bob"))
+		w.wantAfter(time.Minute, "bob", "first")
+		if !w.report().ReloadFailed {
+			w.t.Error("the failure has ended, although the log level is not in force")
+		}
+		if err := w.Reload(); err != nil || w.report().ReloadFailed {
+			w.t.Errorf("a reload does not end the failure: %v", err)
+		}
+	}, "HOLDFAST_LOG_LEVEL_FILE="+level)
+}
+
+func TestReloadEndsTheFailureOfAPoll(t *testing.T) {
+	withWatchedTokens(t, func(w *watchedTokens) {
+		w.write("single", secretPrefix+"ann")
+		w.wantAfter(time.Minute, "ann", "first")
+		if !w.report().ReloadFailed {
+			w.t.Error("a refused single token is not reported")
+		}
+		w.write("single", secretPrefix+"second")
+		if err := w.Reload(); err != nil || w.report().ReloadFailed {
+			w.t.Errorf("a reload does not end the failure: %v", err)
 		}
 	})
 }

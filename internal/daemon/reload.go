@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/internal/base/membership"
 	"holdfast/internal/daemon/config"
-	"holdfast/internal/node"
 )
 
 // Reload applies the settings that can change at run time: certificates, auth tokens, cluster
@@ -17,6 +17,7 @@ func (d *Daemon) Reload() error {
 	defer d.reloadMu.Unlock()
 	fresh, needRestart := d.cfg.Reload()
 	if len(fresh.Problems) > 0 {
+		d.settingsNeedRestart.Store(false)
 		d.reloadFailed.Store(true)
 		d.log.Error("reload failed: keeping the previous configuration", "event", "reload", "problems", fresh.Problems)
 		return startError(fresh)
@@ -30,15 +31,33 @@ func (d *Daemon) Reload() error {
 	certificatesChanged, certErr := d.reloadCertificates()
 	d.publishAuthDigests()
 	d.rootLogger.SetLevel(string(fresh.LogLevel))
-	err := errors.Join(authErr, certErr, startError(fresh))
-	d.reloadFailed.Store(err != nil)
 	d.log.Info("reloaded", "event", "reload", "auth_token_changed", changed, "cluster_secret_changed", secretsChanged,
 		"certificates_changed", certificatesChanged, "log_level", string(fresh.LogLevel))
-	if err == nil && fresh.AuthEnabled() != d.cfg.AuthEnabled() {
-		return errors.New("turning authentication on or off needs a restart")
+	err := errors.Join(authErr, startError(fresh))
+	needRestart = slices.DeleteFunc(needRestart, func(name string) bool { return !slices.Contains(config.Credentials, name) })
+	restartRepairs := err == nil && len(needRestart) > 0
+	if restartRepairs { // and certErr may be about files that a start would not read
+		err = errors.New("this change of " + strings.Join(needRestart, " and ") + " needs a restart")
+	}
+	err = errors.Join(err, certErr)
+	d.settingsNeedRestart.Store(restartRepairs)
+	d.reloadFailed.Store(err != nil)
+	return err
+}
+
+// ReloadService is Reload for a caller that knows whether config.Credentials have changed in the service's
+// environment. If so, the node may be reading the wrong files, and only a restart applies the change.
+func (d *Daemon) ReloadService(environmentChanged bool) error {
+	d.environmentChanged.Store(environmentChanged)
+	err := d.Reload()
+	if environmentChanged {
+		d.log.Error("reload failed", "event", "reload", "err", errEnvironmentChanged)
+		return errors.Join(errEnvironmentChanged, err)
 	}
 	return err
 }
+
+var errEnvironmentChanged = errors.New("a variable for auth tokens, the cluster secret or TLS has changed in the service's environment, which needs a restart")
 
 // startError returns why a start would refuse a reloaded configuration, or nil.
 func startError(fresh *config.Settings) error {
@@ -49,8 +68,9 @@ func startError(fresh *config.Settings) error {
 }
 
 // report returns what is wrong with the components around the node. It takes no lock.
-func (d *Daemon) report() (r node.Report) {
-	r.ReloadFailed = d.reloadFailed.Load() || (d.certs != nil && d.certs.FilesUnusable())
+func (d *Daemon) report() (r membership.Report) {
+	r.RestartNeeded = d.environmentChanged.Load() || d.settingsNeedRestart.Load()
+	r.ReloadFailed = !r.RestartNeeded && (d.reloadFailed.Load() || d.tokens.pollFailed.Load())
 	if d.links != nil {
 		r.WrongAddresses = d.links.WrongAddresses()
 	}

@@ -40,7 +40,7 @@ type Condition struct {
 // explanation of a failed check.
 var Conditions = []*Condition{
 	Unreachable, Refused, Silent, Stopping, NoQuorum, Ineligible, BesideRefused, InMinority, JournalFailing, Full,
-	SlowDisk, NotVoter, OutOfSync, CutOff, WrongAddress, RetiredSecret, ReloadFailed,
+	SlowDisk, NotVoter, OutOfSync, CutOff, WrongAddress, RetiredSecret, ReloadFailed, RestartNeeded,
 	AuthDiffers, NativePortClosed, HTTPPortClosed, BadCertificate,
 }
 
@@ -167,12 +167,22 @@ var (
 	}
 	ReloadFailed = &Condition{
 		Name: "reload failed", Fails: Healthy | Restart,
-		Advice: "fix the file that its log names, and reload it; until then a revoked auth token may still work",
+		Advice: "fix the file that its log names, or the setting if that file has moved, and run systemctl reload holdfastd; until then a revoked auth token may still work",
 		describe: func(_ *Cluster, n Node) string {
 			return when(n.ReloadFailed, "has failed to reload, and would not start again")
 		},
 		plural: "have failed to reload, and would not start again",
 		Metric: "reload_failed", Help: "1 from a failed reload until one succeeds, else 0.",
+	}
+	// RestartNeeded does not fail Restart, because that is its repair.
+	RestartNeeded = &Condition{
+		Name: "restart needed", Fails: Healthy,
+		Advice: "run holdfastd check-service, and restart it; until then a revoked auth token may still work",
+		describe: func(_ *Cluster, n Node) string {
+			return when(n.RestartNeeded, "needs a restart to apply its changed credentials")
+		},
+		plural: "need a restart to apply their changed credentials",
+		Metric: "restart_needed", Help: "1 while changed credentials that a reload could not apply wait for a restart, else 0.",
 	}
 	// AuthDiffers is a warning because every rotation passes through it.
 	AuthDiffers = &Condition{

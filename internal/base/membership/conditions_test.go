@@ -42,6 +42,7 @@ var expectedVerdicts = map[*Condition]verdicts{
 	Full:           {false, func(_ *Cluster, n *Node) { n.KeyLimit = "HOLDFAST_MAX_KEYS" }, yes, yes, yes, yes, "problem", ""},
 	WrongAddress:   {true, func(_ *Cluster, n *Node) { n.WrongAddresses = []string{"n0"} }, yes, no, yes, yes, "problem", ""},
 	ReloadFailed:   {false, func(_ *Cluster, n *Node) { n.ReloadFailed = true }, yes, yes, yes, yes, "problem", "HoldfastReloadFailed"},
+	RestartNeeded:  {false, func(_ *Cluster, n *Node) { n.RestartNeeded = true }, yes, yes, yes, yes, "problem", "HoldfastRestartNeeded"},
 	// Only the CLI can see these two.
 	HTTPPortClosed:   {true, func(_ *Cluster, n *Node) { n.HTTPPortError = "refused" }, yes, no, yes, yes, "warning", ""},
 	NativePortClosed: {true, func(_ *Cluster, n *Node) { n.NativePortError = "refused" }, yes, no, yes, yes, "warning", ""},
@@ -114,6 +115,18 @@ func checkVerdicts(t *testing.T, condition *Condition, want verdicts, raft bool)
 	}
 	if _, err := c.CheckStop("n2"); (err == nil) != want.canStop {
 		t.Errorf("%s, raft %v: can-stop gives %v, want %v", condition.Name, raft, err, want.canStop)
+	}
+}
+
+func TestOnlyANodeThatWouldStartAgainCanStop(t *testing.T) {
+	c := healthyCluster(true, 3)
+	c.Nodes[1].RestartNeeded = true
+	c.Nodes[2].ReloadFailed = true
+	if _, err := c.CheckStop("n1"); err != nil {
+		t.Errorf("the restart that repairs the node is refused: %v", err)
+	}
+	if _, err := c.CheckStop("n2"); err == nil || !strings.Contains(err.Error(), "if that file has moved") {
+		t.Errorf("after a failed reload: %v", err)
 	}
 }
 

@@ -1,6 +1,9 @@
 package membership
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // View is the response of GET /v1/cluster: one node's view of all nodes.
 type View struct {
@@ -46,6 +49,7 @@ type Facts struct {
 type Report struct {
 	JournalFailing bool     `json:"journal_failing,omitempty"` // whether or not replies wait for the journal
 	ReloadFailed   bool     `json:"reload_failed,omitempty"`   // it has refused the current contents of its files
+	RestartNeeded  bool     `json:"restart_needed,omitempty"`  // a reload could not apply changed credentials; excludes ReloadFailed
 	KeyLimit       string   `json:"key_limit,omitempty"`       // the setting whose limit leaves no room for a new key
 	WrongAddresses []string `json:"wrong_addresses,omitempty"` // linked peers that it does not reach at their listed address
 }
@@ -55,6 +59,15 @@ type ClusterVersion struct {
 	InForce    int       `json:"in_force"`
 	Latest     int       `json:"latest"`
 	HeldBackBy []Holdout `json:"held_back_by"`
+}
+
+// DescribeHoldouts returns HeldBackBy as text.
+func (v ClusterVersion) DescribeHoldouts() string {
+	var parts []string
+	for _, h := range v.HeldBackBy {
+		parts = append(parts, h.Name+" "+h.Reason)
+	}
+	return strings.Join(parts, "; ")
 }
 
 // Holdout is a node that keeps the cluster version from rising.

@@ -16,9 +16,8 @@ type Reloader struct {
 	files Files
 	log   *slog.Logger
 
-	current  atomic.Pointer[tlsConfigs]
-	warning  atomic.Pointer[string] // see Warning
-	unusable atomic.Bool            // see FilesUnusable
+	current atomic.Pointer[tlsConfigs]
+	warning atomic.Pointer[string] // see Warning
 
 	mu              sync.Mutex    // guards the fields below
 	loaded          fileContents  // the contents that current was built from

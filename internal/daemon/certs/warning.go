@@ -12,9 +12,6 @@ const unusableFilesWarning = "the certificate files can't be used, so a restart 
 // It can be wrong, because a peer may have other CA files or reach the node through a proxy.
 func (r *Reloader) Warning() string { return *r.warning.Load() }
 
-// FilesUnusable reports whether the files have been refused, so that a start would fail.
-func (r *Reloader) FilesUnusable() bool { return r.unusable.Load() }
-
 // updateWarningLocked checks the current files. It logs a refusal once for each version of them.
 func (r *Reloader) updateWarningLocked() {
 	m, warning := r.current.Load().parsedFiles, ""
@@ -32,7 +29,6 @@ func (r *Reloader) updateWarningLocked() {
 	if warning == "" && r.rejectionLogged {
 		warning = unusableFilesWarning
 	}
-	r.unusable.Store(r.rejectionLogged)
 	r.warning.Store(&warning)
 }
 

@@ -65,6 +65,12 @@ func (s *Settings) Reload() (fresh *Settings, needRestart []string) {
 	return fresh, needRestart
 }
 
+// Credentials are the settings for auth tokens, cluster secrets and certificates.
+var Credentials = []string{
+	"HOLDFAST_AUTH_TOKEN", "HOLDFAST_TOKENS_FILE", "HOLDFAST_CLUSTER_SECRET",
+	"HOLDFAST_TLS_CERT", "HOLDFAST_TLS_KEY", "HOLDFAST_TLS_CA", "HOLDFAST_TLS_CLIENT_CA",
+}
+
 // MemoryLimit returns the process's memory limit in bytes, or 0.
 func (s *Settings) MemoryLimit() int64 { return s.sources.Memory }
 

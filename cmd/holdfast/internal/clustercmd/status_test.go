@@ -10,22 +10,23 @@ import (
 	"holdfast/cmd/holdfast/internal/cli"
 	"holdfast/cmd/holdfast/internal/goldentest"
 	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/internal/base/membership"
 )
 
 func TestStatusOutput(t *testing.T) {
-	addresses := func(n int) httpapi.Addresses {
-		return httpapi.Addresses{Native: fmt.Sprintf("10.0.0.%d:7620", n), HTTP: []string{fmt.Sprintf("http://10.0.0.%d:7621", n)}}
+	addresses := func(n int) membership.Addresses {
+		return membership.Addresses{Native: fmt.Sprintf("10.0.0.%d:7620", n), HTTP: []string{fmt.Sprintf("http://10.0.0.%d:7621", n)}}
 	}
-	nodes := []httpapi.Member{
+	nodes := []membership.Peer{
 		{Rank: 0, Name: "n1", Addresses: addresses(1), Epoch: 484182754093040, Seq: 12},
 		{Rank: 1, Name: "n2", Self: true, Alive: true, Role: "active", Synced: true, Addresses: addresses(2), Epoch: 484183098613328, Seq: 345, Since: new(time.Now().Add(-90 * time.Minute)), Reason: "failover"},
 		{Rank: 2, Name: "n3", Alive: true, Role: "joining", Addresses: addresses(3), Epoch: 484183098613328, Seq: 300, Lag: 0.25},
 	}
-	best := &httpapi.NodeView{Name: "n2", Role: "active", View: httpapi.Cluster{Nodes: nodes}}
+	best := &httpapi.NodeView{Name: "n2", Role: "active", View: membership.View{Nodes: nodes}}
 	s := &ClusterStatus{Active: "n2", FailbackSuspended: true, activeLoad: &activeLoad{Held: 1200, Waiters: 1}}
-	s.Version = &httpapi.ClusterVersion{Latest: 1, HeldBackBy: []httpapi.Holdout{{Name: "n1", Reason: "is not connected"}}}
+	s.Version = &membership.ClusterVersion{Latest: 1, HeldBackBy: []membership.Holdout{{Name: "n1", Reason: "is not connected"}}}
 	for _, n := range nodes {
-		s.Nodes = append(s.Nodes, NodeStatus{Member: n})
+		s.Nodes = append(s.Nodes, NodeStatus{Peer: n})
 	}
 	s.findProblems(&httpapi.Survey{Best: best})
 	var out strings.Builder
@@ -37,8 +38,8 @@ func TestStatusOutput(t *testing.T) {
 
 func TestRaftStatus(t *testing.T) {
 	s := ClusterStatus{
-		Raft:  &httpapi.Raft{Term: 7, Voters: 2, Reachable: 1, Members: []httpapi.RaftMember{{Name: "n1", Voter: true}, {Name: "n2"}, {Name: "n3", Voter: true}}},
-		Nodes: []NodeStatus{{Member: httpapi.Member{Name: "n1"}}, {Member: httpapi.Member{Name: "n2"}}},
+		Raft:  &membership.Raft{Term: 7, Voters: 2, Reachable: 1, Members: []membership.Member{{Name: "n1", Voter: true}, {Name: "n2"}, {Name: "n3", Voter: true}}},
+		Nodes: []NodeStatus{{Peer: membership.Peer{Name: "n1"}}, {Peer: membership.Peer{Name: "n2"}}},
 	}
 	if got := describeRaft(s.Raft); got != "Raft mode, term 7: 1 of 2 voters reachable, quorum 2; members: n1, n2 (learner), n3" {
 		t.Error(got)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/internal/base/membership"
 	"holdfast/internal/clientside/connenv"
 )
 
@@ -89,7 +90,7 @@ func (c *Client) moveToFront(base url.URL) {
 
 // LearnAddresses adds the addresses in a cluster view, so that the client can use those nodes even
 // if the configured ones are down.
-func (c *Client) LearnAddresses(view *Cluster) {
+func (c *Client) LearnAddresses(view *membership.View) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, node := range view.Nodes {

@@ -15,6 +15,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"holdfast/internal/base/membership"
 	"holdfast/internal/clientside/connenv"
 )
 
@@ -100,7 +101,7 @@ func redirectingHandler(to func() string, cluster func() string) http.HandlerFun
 func TestNoAuthTokenOverPlainHTTP(t *testing.T) {
 	plain := startFakeNode(t, "127.0.0.1", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, `{}`) })
 	c := newTestClient(t, 0, "https://127.0.0.1:1")
-	c.LearnAddresses(&Cluster{Nodes: []Member{{Name: "n2", Addresses: Addresses{HTTP: []string{plain.URL}}}}})
+	c.LearnAddresses(&membership.View{Nodes: []membership.Peer{{Name: "n2", Addresses: membership.Addresses{HTTP: []string{plain.URL}}}}})
 	base, _ := url.Parse(plain.URL)
 	err := c.GetAt(t.Context(), *base, "/v1/node", nil)
 	if requests, _ := plain.recorded(); err == nil || !strings.Contains(err.Error(), "in clear text") || requests != "" {
@@ -211,7 +212,7 @@ func TestLoopbackDoesNotAllowClearTextElsewhere(t *testing.T) {
 		off, allowed bool
 	}{{"127.0.0.1:7621", false, false}, {"127.0.0.1:7621", true, true}, {"n1:7621", false, true}} {
 		api := New(Config{Bases: []*url.URL{{Scheme: "http", Host: c.configured}}, TLS: connenv.TLS{Off: c.off}, AuthToken: func() string { return "t" }})
-		api.LearnAddresses(&Cluster{Nodes: []Member{{Name: "n2", Addresses: Addresses{HTTP: []string{reported.String()}}}}})
+		api.LearnAddresses(&membership.View{Nodes: []membership.Peer{{Name: "n2", Addresses: membership.Addresses{HTTP: []string{reported.String()}}}}})
 		if api.isAllowed(reported) != c.allowed {
 			t.Errorf("%+v: the opposite", c)
 		}

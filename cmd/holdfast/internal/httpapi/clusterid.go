@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+
+	"holdfast/internal/base/membership"
 )
 
 // An address that a node advertises may lead to another cluster from where the CLI runs. So before
@@ -22,8 +24,8 @@ func (c *Client) isConfigured(base url.URL) bool {
 }
 
 // listsUnconfigured reports whether view has an address that the user did not give.
-func (c *Client) listsUnconfigured(view *Cluster) bool {
-	return slices.ContainsFunc(view.Nodes, func(node Member) bool {
+func (c *Client) listsUnconfigured(view *membership.View) bool {
+	return slices.ContainsFunc(view.Nodes, func(node membership.Peer) bool {
 		return slices.ContainsFunc(baseURLs(node.Addresses), func(base url.URL) bool { return !c.isConfigured(base) })
 	})
 }

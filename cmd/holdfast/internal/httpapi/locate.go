@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"slices"
 	"time"
+
+	"holdfast/internal/base/membership"
 )
 
 // viewTimeout limits a request for a node's cluster view, so that a dead node does not delay trying
@@ -17,7 +19,7 @@ type NodeView struct {
 	Base url.URL
 	Name string
 	Role string
-	View Cluster // the cluster as this node sees it
+	View membership.View // the cluster as this node sees it
 }
 
 // IsActive reports whether the node is the active one. During its drain delay, the active node has

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/internal/base/membership"
 	"holdfast/internal/clientside/connenv"
 )
 
@@ -151,7 +152,7 @@ func (c *Client) checkRedirect(ctx context.Context, from, to url.URL) error {
 	if err := c.refreshClusterID(ctx, from); err != nil || c.isAllowed(to) {
 		return err
 	}
-	var view Cluster
+	var view membership.View
 	if err := c.GetAt(ctx, from, "/v1/cluster", &view); err != nil {
 		return err
 	}

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"holdfast/internal/base/membership"
 )
 
 // Survey holds the cluster views of all nodes that responded.
@@ -34,7 +36,7 @@ func (s *Survey) ViewOf(name string) *NodeView {
 }
 
 // CertificateErrorOf returns why the certificate at an address of node was refused, or nil.
-func (s *Survey) CertificateErrorOf(node *Member) error {
+func (s *Survey) CertificateErrorOf(node *membership.Peer) error {
 	for _, base := range baseURLs(node.Addresses) {
 		if err := s.certificateErrs[base]; err != nil {
 			return err
@@ -179,7 +181,7 @@ func (v *NodeView) isMoreAuthoritativeThan(other *NodeView) bool {
 }
 
 // Self returns what the node reports about itself.
-func (v *NodeView) Self() (self Member) {
+func (v *NodeView) Self() (self membership.Peer) {
 	for _, node := range v.View.Nodes {
 		if node.Self {
 			self = node

@@ -6,19 +6,7 @@ import (
 	"holdfast/internal/base/membership"
 )
 
-// The types of GET /v1/cluster.
-type (
-	Cluster        = membership.View
-	Member         = membership.Peer
-	Raft           = membership.Raft
-	RaftMember     = membership.Member
-	Active         = membership.Active
-	Addresses      = membership.Addresses
-	ClusterVersion = membership.ClusterVersion
-	Holdout        = membership.Holdout
-)
-
-func baseURLs(a Addresses) (all []url.URL) {
+func baseURLs(a membership.Addresses) (all []url.URL) {
 	for _, text := range a.HTTP {
 		if u, err := url.Parse(text); err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" {
 			all = append(all, baseURL(u))
@@ -28,7 +16,7 @@ func baseURLs(a Addresses) (all []url.URL) {
 }
 
 // HTTPEndpoints returns the host and port of each valid URL.
-func HTTPEndpoints(a Addresses) (all []string) {
+func HTTPEndpoints(a membership.Addresses) (all []string) {
 	for _, base := range baseURLs(a) {
 		all = append(all, hostPort(&base))
 	}

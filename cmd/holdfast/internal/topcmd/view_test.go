@@ -17,6 +17,7 @@ import (
 	"holdfast/cmd/holdfast/internal/clustercmd"
 	"holdfast/cmd/holdfast/internal/goldentest"
 	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/internal/base/membership"
 )
 
 func newTestTopSample() *topSample {
@@ -24,9 +25,9 @@ func newTestTopSample() *topSample {
 		takenAt: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC),
 		node:    httpapi.Node{Name: "n2", Role: "active", Held: 1234, Waiters: 31, Sessions: 87},
 		status: &clustercmd.ClusterStatus{Health: "Degraded: n1 was shut down.", Nodes: []clustercmd.NodeStatus{
-			{Member: httpapi.Member{Name: "n1"}},
-			{Member: httpapi.Member{Name: "n2", Alive: true, Role: "active"}},
-			{Member: httpapi.Member{Name: "n3", Alive: true, Role: "standby"}},
+			{Peer: membership.Peer{Name: "n1"}},
+			{Peer: membership.Peer{Name: "n2", Alive: true, Role: "active"}},
+			{Peer: membership.Peer{Name: "n3", Alive: true, Role: "standby"}},
 		}},
 		totalKeys: 1240, rates: &topRates{granted: 4982.4, released: 4980, notGranted: 3.5, lost: 0.25}, grantRates: []float64{0, 1000, 2500, 4982},
 	}
@@ -87,11 +88,11 @@ func TestApplySample(t *testing.T) {
 
 func TestTopCallsNoNodeActiveWithoutAQuorum(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		view := httpapi.Cluster{Raft: &httpapi.Raft{Term: 2, Voters: 3, Reachable: 3, Missing: 1}}
+		view := membership.View{Raft: &membership.Raft{Term: 2, Voters: 3, Reachable: 3, Missing: 1}}
 		for i, role := range []string{"", "active", ""} {
 			name, alive := fmt.Sprint("n", i), role != ""
-			view.Raft.Members = append(view.Raft.Members, httpapi.RaftMember{Name: name, Voter: true, Alive: alive})
-			view.Nodes = append(view.Nodes, httpapi.Member{Name: name, Self: alive, Alive: alive, Role: role, Synced: true, Version: "v0.2.0", Disk: "ok"})
+			view.Raft.Members = append(view.Raft.Members, membership.Member{Name: name, Voter: true, Alive: alive})
+			view.Nodes = append(view.Nodes, membership.Peer{Name: name, Self: alive, Alive: alive, Role: role, Synced: true, Version: "v0.2.0", Disk: "ok"})
 		}
 		w.Header().Set("Content-Type", "application/json")
 		json.NewEncoder(w).Encode(view)
