@@ -351,7 +351,8 @@ func TestBurstOverTLSAtTheConnectionLimit(t *testing.T) {
 	t.Parallel()
 	harness.Need(t, "sh")
 	ca := certstest.New(t, "ca")
-	cert, addr := ca.Issue(t, certstest.Valid, "127.0.0.1"), harness.ReserveAddr(t)
+	cert := ca.Issue(t, certstest.Valid, "127.0.0.1")
+	addr, standbyAddr := harness.ReserveAddr(t), harness.ReserveAddr(t)
 	client := clientTLSConfig(t, ca)
 	client.ServerName = "127.0.0.1"
 	for _, tt := range []struct {
@@ -362,13 +363,21 @@ func TestBurstOverTLSAtTheConnectionLimit(t *testing.T) {
 		{"clients at the address of a forwarding peer", "1024", []string{
 			"HOLDFAST_MAX_CONNECTIONS=10", "HOLDFAST_HTTP_STANDBY=forward", "HOLDFAST_HTTP_ADDR=" + addr, "HOLDFAST_TLS_CA=" + ca.File,
 			"HOLDFAST_CLUSTER_SECRET=the-cluster-secret", "HOLDFAST_NATIVE_ADDR=" + harness.ReserveAddr(t),
-			"HOLDFAST_PEERS=n1=https://" + addr + ",n2=https://" + harness.ReserveAddr(t),
+			"HOLDFAST_PEERS=n1=https://" + addr + ",n2=https://" + standbyAddr,
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			cmd := exec.Command("sh", "-c", "ulimit -n "+tt.descriptors+` && exec "$0"`, harness.Holdfastd.Path())
 			d := launchCommand(t, cmd, append(tlsEnv(cert), tt.vars...)...)
 			d.nativeAddr, d.httpAddr = harness.AwaitListening(t, d.log)
+			if tt.vars != nil { // an address is a peer's once it has a link
+				own := []string{"HOLDFAST_NODE=n2", "HOLDFAST_HTTP_ADDR=" + standbyAddr, "HOLDFAST_NATIVE_ADDR=" + harness.ReserveAddr(t)}
+				standby := startProcess(t, slices.Concat(tlsEnv(cert), tt.vars, own)...)
+				harness.Poll(t, "a standby in sync", func() bool {
+					_, refusal := getPage(t, standby, "/readyz", client, "")
+					return refusal == ""
+				})
+			}
 			connect := func() net.Conn {
 				nc, err := tls.Dial("tcp", d.httpAddr, client)
 				if err != nil {
