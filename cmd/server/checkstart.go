@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"holdfast/internal/daemon/config"
+
+	systemd "github.com/coreos/go-systemd/v22/daemon"
 )
 
 const (
@@ -17,6 +19,7 @@ const (
 	// older program refuses it. The ports of the running node follow, each as four hexadecimal digits and a comma.
 	checkArgument = "--check-start="
 	checkPassed   = "check passed\n"
+	cannotNotify  = "cannot notify systemd\n" // precedes checkPassed
 )
 
 // checkStart is the part of check-service that runs inside the copy of the unit. It opens each port for a moment.
@@ -32,9 +35,6 @@ func checkStart(ctx context.Context, s *config.Settings, ownPorts string, stderr
 		case err == nil:
 			_ = ln.Close() // it has accepted nothing
 		case errors.Is(err, syscall.EADDRINUSE) && strings.Contains(ownPorts, fmt.Sprintf("%04X,", addr.AddrPort().Port())):
-		case errors.Is(err, syscall.EACCES):
-			s.Problems = append(s.Problems, fmt.Sprintf("%s: %v; for such a port, run 'systemctl edit holdfastd', "+
-				"and set both AmbientCapabilities= and CapabilityBoundingSet= to CAP_NET_BIND_SERVICE under [Service]", listener.setting, err))
 		default:
 			s.Problems = append(s.Problems, listener.setting+": "+err.Error())
 		}
@@ -42,6 +42,9 @@ func checkStart(ctx context.Context, s *config.Settings, ownPorts string, stderr
 	s.PrintProblems(stderr)
 	if len(s.Problems) > 0 {
 		return exitUsage
+	}
+	if sent, _ := systemd.SdNotify(false, "STATUS=checked"); !sent {
+		fmt.Fprint(stderr, cannotNotify)
 	}
 	fmt.Fprint(stderr, checkPassed)
 	return exitOK

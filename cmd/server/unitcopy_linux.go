@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -27,7 +28,7 @@ var (
 	logFilePattern          = regexp.MustCompile(`^(?:file|append|truncate):(.*)`)
 
 	// The rest of [Unit] could start or stop other units.
-	keptUnitKeyPattern = regexp.MustCompile(`^(Condition\w+|Assert\w+|RequiresMountsFor|RefuseManualStart)$`)
+	keptUnitKeyPattern = regexp.MustCompile(`^(Condition\w+|Assert\w+|RefuseManualStart)$`)
 	// These concern a process that stays, or act on what the running node uses.
 	droppedServiceKeyPattern = regexp.MustCompile(`^(Restart\w*|RemainAfterExit|ExitType|PIDFile|BusName|Sockets|StandardInput|\w+Action|TTY\w+|Utmp\w+)$`)
 
@@ -36,8 +37,8 @@ var (
 		"%j", "holdfastd", "%J", "holdfastd", "%f", "/holdfastd")
 )
 
-// copyUnit makes the copy from the unit's properties and files.
-func copyUnit(unit map[string]string, files []string, stderr io.Writer) (*unitCopy, error) {
+// copyUnit makes the copy from the unit's properties and files. It writes a warning to skipped for each thing that it leaves out.
+func copyUnit(ctx context.Context, unit map[string]string, files []string, skipped io.Writer) (*unitCopy, error) {
 	c := &unitCopy{commands: map[string][]string{}}
 	for _, file := range files {
 		text, err := os.ReadFile(file)
@@ -46,8 +47,11 @@ func copyUnit(unit map[string]string, files []string, stderr io.Writer) (*unitCo
 		}
 		c.addFile(string(text))
 	}
+	if err := c.addRequired(ctx, unit, skipped); err != nil {
+		return nil, err
+	}
 	// With Before=, a start of the service waits until the copy has closed the ports.
-	c.lines = append(c.lines, "[Unit]", "Before="+unitName, "[Service]", "Type=oneshot", "RemoveIPC=no")
+	c.lines = append(c.lines, "[Unit]", "Before="+unitName, "[Service]", "Type=oneshot", "NotifyAccess=main", "RemoveIPC=no")
 	if strings.Contains(strings.Join(c.lines, "\n"), "Credential") {
 		c.lines = append(c.lines, "BindReadOnlyPaths=-%d:/run/credentials/"+unitName)
 	}
@@ -61,7 +65,7 @@ func copyUnit(unit map[string]string, files []string, stderr io.Writer) (*unitCo
 			if key == "ExecStartPre" && isThisProgram(unit, program) && strings.HasPrefix(args, " check-env ") && !strings.Contains(args, ";") {
 				c.lines = append(c.lines, fmt.Sprintf("%s=%s%q%s", key, prefix, program, args))
 			} else {
-				fmt.Fprintf(stderr, "holdfastd: warning: this check does not run %s=%s, so the service may give another result\n", key, program)
+				fmt.Fprintf(skipped, "holdfastd: warning: this check does not run %s=%s, so the service may give another result\n", key, program)
 			}
 		}
 	}
@@ -75,6 +79,31 @@ func copyUnit(unit map[string]string, files []string, stderr io.Writer) (*unitCo
 	}
 	c.lines = append(c.lines, fmt.Sprintf("ExecStart=%s%q %s%s%s", prefix, program, checkArgument, ports, args))
 	return c, nil
+}
+
+// addRequired adds the mounts that the service requires, which include those of RequiresMountsFor=. It starts no other service.
+func (c *unitCopy) addRequired(ctx context.Context, unit map[string]string, skipped io.Writer) error {
+	for _, key := range []string{"Requires", "Requisite", "BindsTo"} {
+		for name := range strings.FieldsSeq(strings.NewReplacer(`"`, "", `\\`, `\`).Replace(unit[key])) {
+			if !strings.HasSuffix(name, ".service") && !strings.HasSuffix(name, ".mount") {
+				continue
+			}
+			switch other, err := showUnit(ctx, name); {
+			case err != nil:
+				return err
+			case other["LoadState"] != "loaded":
+				return fmt.Errorf("%w: %s", errNoStart, other["LoadError"])
+			case other["ActiveState"] == "active":
+			case strings.HasSuffix(name, ".service"):
+				fmt.Fprintf(skipped, "holdfastd: warning: the service requires %s, which is not active, and which this check does not start\n", name)
+			case unit["MainPID"] != "0":
+				return fmt.Errorf("%s is not mounted, and could hide the files of the running node; stop the service first", name)
+			default:
+				c.lines = append(c.lines, "[Unit]", key+"="+name, "After="+name)
+			}
+		}
+	}
+	return nil
 }
 
 // addFile adds the lines of a unit file or drop-in that are safe; see systemd.syntax(7).

@@ -37,8 +37,6 @@ var (
 
 // SystemdFile is an environment file as systemd reads it.
 type SystemdFile struct {
-	variables map[string]string
-
 	// Problem is a line that systemd would drop, which could leave the service without its auth token, or a secret that
 	// only a shell would expand. It quotes nothing: a line could hold a secret.
 	Problem  error
@@ -54,7 +52,7 @@ func ReadSystemdFile(name string) (SystemdFile, error) {
 	} else if err != nil {
 		return SystemdFile{}, err
 	}
-	file := SystemdFile{variables: map[string]string{}}
+	var file SystemdFile
 	linesBefore := 0
 	last := map[string]envfile.Assignment{} // with the values as they are written
 	for _, entry := range systemdEntryPattern.FindAllStringSubmatch(string(data), -1) {
@@ -65,7 +63,7 @@ func ReadSystemdFile(name string) (SystemdFile, error) {
 		}
 		if entry[3] != "" && systemdNamePattern.MatchString(entry[2]) {
 			a := envfile.Assignment{Line: line, Name: strings.TrimSpace(entry[2]), Value: strings.TrimLeft(entry[3][1:], " \t")}
-			last[a.Name], file.variables[a.Name] = a, unquoteSystemd(a.Value)
+			last[a.Name] = a
 		}
 	}
 	for _, st := range settingsOf(&Config{}) {
@@ -79,7 +77,7 @@ func (f *SystemdFile) checkShellSyntax(file string, a envfile.Assignment, secret
 	if systemdLiteralPattern.MatchString(a.Value) {
 		return
 	}
-	value, where := parse.Trim(f.variables[a.Name]), fmt.Sprintf("%s: line %d: %s", file, a.Line, a.Name)
+	value, where := parse.Trim(unquoteSystemd(a.Value)), fmt.Sprintf("%s: line %d: %s", file, a.Line, a.Name)
 	meant := value
 	if envfile.InlineComment.MatchString(a.Value) { // after a closing quote, the value does not show it
 		value, meant = parse.Trim(a.Value), unquoteSystemd(envfile.InlineComment.ReplaceAllString(a.Value, ""))

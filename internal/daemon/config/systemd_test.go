@@ -102,9 +102,12 @@ func TestSystemdValues(t *testing.T) {
 		"\"a\\\nb\nc\"":     "ab\nc",
 		"first\nA = second": "second",
 	} {
-		file, err := ReadSystemdFile(writeTempFile(t, "A="+written+"\nB=b\n"))
-		if got := file.variables; err != nil || len(got) != 2 || got["A"] != want {
-			t.Errorf("%q: got %q and %v, want %q", written, got, err, want)
+		got := map[string]string{}
+		for _, entry := range systemdEntryPattern.FindAllStringSubmatch("A="+written+"\nB=b", -1) {
+			got[strings.TrimSpace(entry[2])] = unquoteSystemd(strings.TrimLeft(strings.TrimPrefix(entry[3], "="), " \t"))
+		}
+		if len(got) != 2 || got["A"] != want {
+			t.Errorf("%q: got %q, want %q", written, got, want)
 		}
 	}
 }

@@ -14,7 +14,6 @@ configure() {
 
 traces() {
     find /run -maxdepth 3 -name '*holdfast*'
-    compgen -G '/tmp/*holdfastd_check*' || compgen -G '/var/tmp/*holdfastd_check*' || true
     systemctl list-units --all --plain --no-legend 'holdfastd_*'
     systemctl show -p MainPID -p NeedDaemonReload holdfastd
 }
@@ -27,14 +26,14 @@ check() {
     [[ $code == "$1" && $(traces) == "$before" && $(<check.log) == *"${2:-}"* && $(<check.log) != *only-for-this-test* ]]
 }
 
-# compare CODE TEXT SETTINGS DIRECTIVES checks the stopped service, and then starts it.
+# compare CODE TEXT SETTINGS DIRECTIVES [START] checks the stopped service, and then starts it, with the result START or CODE.
 compare() {
     local started=0
     systemctl stop holdfastd || [[ $(systemctl show -P LoadState holdfastd) == bad-setting ]]
     configure "$3" "$4"
     check "$1" "$2"
     systemctl start holdfastd && systemctl is-active holdfastd || started=2
-    [[ $started == "$1" ]]
+    [[ $started == "${5:-$1}" ]]
 }
 
 mount --make-rshared / # as outside a container; credentials need it
@@ -48,9 +47,15 @@ check 0
 echo only-for-this-test | install -g holdfast -m 640 /dev/stdin /etc/holdfast/token
 printf 'HOLDFAST_MAX_LEASE=1h\nexport A=only-for-this-test\n' >/etc/holdfast/more.env
 compare 2 'permission denied' HOLDFAST_AUTH_TOKEN_FILE=/etc/holdfast/token Group=daemon
-compare 2 CAP_NET_BIND_SERVICE HOLDFAST_HTTP_ADDR=443 User=root
+compare 2 'bind: permission denied' HOLDFAST_HTTP_ADDR=443 User=root
 compare 2 217/USER '' User=missing
-compare 2 226/NAMESPACE '' ReadWritePaths=/missing
+compare 2 'start: status=226/NAMESPACE' '' ReadWritePaths=/missing
+compare 2 'start: status=243/CREDENTIALS' '' LoadCredential=token:/missing
+compare 2 NOTIFY_SOCKET '' 'TimeoutStartSec=3\nUnsetEnvironment=NOTIFY_SOCKET'
+compare 2 AF_UNIX '' 'TimeoutStartSec=3\nRestrictAddressFamilies=~AF_UNIX'
+compare 0 valid '' 'Type=exec\nRestrictAddressFamilies=~AF_UNIX'
+install -d -o holdfast /var/opt/bound
+compare 0 valid HOLDFAST_DATA_DIR=/var/opt/data BindPaths=/var/opt/bound:/var/opt/data
 compare 2 209/STDOUT '' StandardOutput=append:/missing/log
 compare 0 valid '' StandardOutput=append:/run/holdfast.log
 compare 2 EnvironmentFile= '' EnvironmentFile=/missing
@@ -67,9 +72,38 @@ compare 0 valid HOLDFAST_AUTH_TOKEN_FILE=/run/credentials/holdfastd.service/toke
 cp /etc/holdfast/more.env /etc/holdfast/holdfastd.env
 compare 0 'holdfastd.env: line 2' HOLDFAST_MAX_LEASE=soon EnvironmentFile=/etc/holdfast/%N.env
 
+: 'Required mounts are mounted, but not under a running node.'
+volume='var-my\x2dvolume.mount' data='HOLDFAST_DATA_DIR=/var/my-volume'
+printf '[Mount]\nWhat=tmpfs\nWhere=/var/my-volume\nType=tmpfs\nOptions=mode=700,uid=%s\n' "$(id -u holdfast)" >"/etc/systemd/system/$volume"
+printf '[Mount]\nWhat=/missing\nWhere=/var/bad\nType=none\n' >/etc/systemd/system/var-bad.mount
+for needs in RequiresMountsFor=/var/my-volume {Requires,BindsTo}="${volume/\\/\\\\}\nAfter=${volume/\\/\\\\}"; do
+    compare 0 valid "$data" "ReadWritePaths=/var/my-volume\n[Unit]\n$needs"
+    check 0
+    systemctl stop holdfastd "$volume"
+done
+compare 2 'mount that fails' '' '[Unit]\nRequiresMountsFor=/var/bad'
+compare 2 'mount that fails' '' '[Unit]\nRequires=var-bad.mount\nAfter=var-bad.mount'
+compare 2 missing.mount '' '[Unit]\nRequires=missing.mount'
+compare 0 valid '' ''
+configure '' '[Unit]\nRequiresMountsFor=/var/my-volume'
+check 1 'stop the service first'
+[[ $(systemctl show -P ActiveState "$volume") == inactive ]]
+
+: 'A failure is no verdict if the check has skipped something.'
+fetch='/usr/bin/install -o holdfast /etc/holdfast/token /run/fetched'
+printf '[Service]\nType=oneshot\nExecStart=%s\n' "$fetch" >/etc/systemd/system/fetch.service
+for directives in "ExecStartPre=+$fetch" '[Unit]\nRequires=fetch.service\nAfter=fetch.service'; do
+    compare 1 'cannot check' HOLDFAST_AUTH_TOKEN_FILE=/run/fetched "$directives" 0
+    compare 0 'does not' HOLDFAST_AUTH_TOKEN_FILE=/run/fetched "$directives"
+    rm -f /run/fetched
+done
+
 : 'Lines that systemd ignores are reported, without their secrets, and stay ignored.'
 compare 0 'override.conf:2: Invalid syntax' '' 'Environment=HOLDFAST_AUTH_TOKEN=\\qonly-for-this-test'
 compare 0 'override.conf:2: Failed to resolve' '' 'Environment=HOLDFAST_AUTH_TOKEN=%zonly-for-this-test'
+for line in 'SetCredential=token:only-for-this-test\\q' PassEnvironment=A=only-for-this-test EnvironmentFile=A=only-for-this-test only-for-this-test==; do
+    compare 0 'override.conf:2: ' '' "$line"
+done
 echo Environment=HOLDFAST_MAX_LEASE=soon >"$drop_ins/with no section.conf"
 compare 0 'with no section.conf:1: Assignment outside of section' '' ''
 rm "$drop_ins/with no section.conf"
@@ -135,6 +169,11 @@ for signal in INT TERM HUP; do
     wait $! || code=$?
     [[ $code == 1 && $(traces) == "$before" ]]
 done
+
+: 'systemd removes the private directories of the copies, in the background.'
+private() { find /tmp /var/tmp -maxdepth 1 -name '*holdfastd_check*'; }
+for _ in {1..300}; do if [[ -z $(private) ]]; then break; else sleep 0.1; fi; done
+[[ -z $(private) ]]
 
 : 'Without root or systemd there is no verdict.'
 [[ $(setpriv --reuid holdfast holdfastd check-service 2>&1 || echo "$?") == *$'as root\n1' ]]
