@@ -168,7 +168,7 @@ func TestOwnerThatStillWaitsIsToldSo(t *testing.T) {
 	for _, command := range []string{"release", "extend"} {
 		s.runCLI(desk, command, "k", "--owner", "on-call").want(t, exitLost, `"on-call" still waits for "k", at queue position 1, .*\n.*Ctrl-C.*remove-waiter`)
 		s.runCLI(desk, command, "k", "--owner", "other").want(t, exitLost, `"other": the lease expired, [^\n]*\n$`)
-		s.runCLI(blind, command, "k", "--owner", "on-call").want(t, exitLost, `may also still wait.*Ctrl-C`)
+		s.runCLI(blind, command, "k", "--owner", "on-call").want(t, exitLost, `^holdfast: "on-call" either still waits for "k", or .*\n.*Ctrl-C`)
 	}
 }
 

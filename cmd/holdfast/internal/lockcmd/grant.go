@@ -111,11 +111,10 @@ func explainNoHold(ctx context.Context, a *cli.App, key, owner string) error {
 			return fmt.Errorf("%q still waits for %q, at queue position %d, so it has no hold yet\n%s", owner, key, w.Position, adviceEndWait)
 		}
 	}
-	err := fmt.Errorf("%q has no hold of your identity with the owner %q: the lease expired, the lock was released, or it was acquired with another auth token or owner", key, owner)
 	if !queueKnown || lock.WaitersTotal > len(lock.Waiters) {
-		return fmt.Errorf("%w\nThat owner may also still wait: the queue could not be searched. %s", err, adviceEndWait)
+		return fmt.Errorf("%q either still waits for %q, or has no hold of your identity there: the queue could not be searched\n%s", owner, key, adviceEndWait)
 	}
-	return err
+	return fmt.Errorf("%q has no hold of your identity with the owner %q: the lease expired, the lock was released, or it was acquired with another auth token or owner", key, owner)
 }
 
 func listHolds(holds []client.Holder) (lines string) {
