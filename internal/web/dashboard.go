@@ -46,6 +46,7 @@ func (s *Server) addDashboardRoutes(r chi.Router) {
 			s.notFound(w, r)
 		}
 	})
+	s.pages = pages
 	s.addLoginRoutes(r, pages)
 	s.notFoundPage = s.authenticatePages(pages)(http.HandlerFunc(pages.NotFound))
 	r.Group(func(r chi.Router) {

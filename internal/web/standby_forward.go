@@ -15,6 +15,7 @@ import (
 	"holdfast/internal/node"
 	"holdfast/internal/web/params"
 	"holdfast/internal/web/reply"
+	"holdfast/internal/web/ui"
 )
 
 const (
@@ -140,6 +141,10 @@ func (s *Server) forwardRequest(w http.ResponseWriter, r *http.Request, name str
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			setSecureHeaders(w.Header())
+			if ui.IsAction(r.URL.Path) {
+				s.pages.Unconfirmed(w, r, r.URL.Query().Get("key"))
+				return
+			}
 			if context.Cause(ctx) == errClientGone {
 				err = errClientGone
 			}

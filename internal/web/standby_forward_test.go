@@ -24,6 +24,7 @@ import (
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
 	"holdfast/internal/web/reply"
+	"holdfast/internal/web/ui"
 )
 
 // forwardingPair is a standby that forwards to an active node, in one synctest bubble.
@@ -268,7 +269,7 @@ func TestForwardedRequestGetsTheReasonForAnOutage(t *testing.T) {
 // If the active node is unreachable or drops the connection, the client gets a 503.
 func TestForwardFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newForwardingPair(t, Config{}, Config{})
+		p := newForwardingPair(t, Config{UI: ui.Config{Mode: ui.Full}}, Config{})
 		defer p.shutdown()
 		for _, c := range []struct {
 			dial func(context.Context, string, string) (net.Conn, error)
@@ -287,6 +288,12 @@ func TestForwardFails(t *testing.T) {
 			conn := p.dial(postRequest("/v1/acquire?key=k"))
 			p.wantResponse(conn, c.want)
 			conn.Close()
+			for method, want := range map[string]string{"POST": "the outcome is unknown", "GET": "did not respond"} {
+				rec := serveRequest(p.server, method, "/ui/force?key=k&token=1", "")
+				if body := rec.Body.String(); rec.Code != http.StatusServiceUnavailable || !strings.Contains(body, want) || !strings.Contains(body, `href="/ui/lock?key=k"`) {
+					t.Errorf("%s of the dashboard's form: %d %s", method, rec.Code, body)
+				}
+			}
 		}
 	})
 }

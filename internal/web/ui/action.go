@@ -44,13 +44,21 @@ func (u *UI) runAction(w http.ResponseWriter, r *http.Request, action Action, op
 	case refused:
 		refuse(http.StatusConflict, cmp.Or(refusalTexts[reply.Code], "The request failed ("+result+").")+" Nothing was changed.")
 	case last.doneQuery == "":
-		u.writeMessage(w, r, http.StatusServiceUnavailable, messagePage{
-			layout: u.newLayout(r, "locks", "Outcome unknown"), Link: keyURL(action.Key), LinkText: "Back to the key",
-			Text: "The node could not confirm the change, so the outcome is unknown. It may still take effect. Check the key when a node is active.",
-		})
+		u.Unconfirmed(w, r, action.Key)
 	default:
 		redirect(w, r, keyURL(action.Key)+last.doneQuery)
 	}
+}
+
+// Unconfirmed responds to an action on key, or to a request for its form, that got no reply from the active node.
+func (u *UI) Unconfirmed(w http.ResponseWriter, r *http.Request, key string) {
+	title, text := "Outcome unknown", "The node could not confirm the change, so the outcome is unknown. It may still take effect."
+	if r.Method != http.MethodPost {
+		title, text = "No response", "The active node did not respond."
+	}
+	u.writeMessage(w, r, http.StatusServiceUnavailable, messagePage{
+		layout: u.newLayout(r, "locks", title), Text: text + " Check the key when a node is active.", Link: keyURL(key), LinkText: "Back to the key",
+	})
 }
 
 // confirmation describes the hold or wait that the query of an action's redirect names. It returns
