@@ -2,14 +2,42 @@ package ui_test
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/chromedp/chromedp"
 
 	"holdfast/internal/locks"
 	"holdfast/internal/web/browsertest"
 )
+
+// delayFirstPost moves s behind a front that withholds the response to the first POST until the browser gives it up.
+// A request for /first-post returns once the node has handled that POST.
+func delayFirstPost(t *testing.T, s *fixture) {
+	var delayed atomic.Bool
+	handled := make(chan struct{})
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/first-post":
+			select {
+			case <-handled:
+			case <-r.Context().Done():
+			}
+		case r.Method == http.MethodPost && delayed.CompareAndSwap(false, true):
+			s.handler.ServeHTTP(httptest.NewRecorder(), r)
+			close(handled)
+			<-r.Context().Done()
+		default:
+			s.handler.ServeHTTP(w, r)
+		}
+	}))
+	t.Cleanup(func() { front.CloseClientConnections(); front.Close() })
+	s.url = front.URL
+}
 
 // The browser drops the response to the first click, and shows that to the second.
 func TestDoubleClickIsOneSuccess(t *testing.T) {
@@ -18,6 +46,7 @@ func TestDoubleClickIsOneSuccess(t *testing.T) {
 			s := newFixture(t, nil)
 			s.hold("k", time.Hour)
 			s.addWaiters("k", 2, 0)
+			delayFirstPost(t, s)
 			b := openTab(t, s)
 			b.Visit("/ui/lock?key=k")
 			b.Load(browsertest.Click("a[href^='/ui/" + action + "']"))
@@ -25,13 +54,11 @@ func TestDoubleClickIsOneSuccess(t *testing.T) {
 				b.Run(browsertest.Fill("input[name=typed]", "k"))
 			}
 			b.Run(browsertest.Fill("input[name=reason]", "stuck"))
-			// A first submission that stays out of sight, without a race against the second.
 			evalJS[bool](b, `{
-				const form = document.querySelector("form.act");
-				fetch(form.action, { method: "POST", body: new URLSearchParams(new FormData(form)) }).then(() => (window.sent = true));
+				const button = document.querySelector("button.danger");
+				button.addEventListener("click", () => fetch("/first-post").then(() => button.click()), { once: true });
 			}; true`)
-			b.WaitUntil("window.sent")
-			b.Load(browsertest.Click("button.danger"))
+			b.Run(browsertest.Click("button.danger"), chromedp.WaitVisible(chromedp.CSS(".flash"))) // Load would report the dropped response
 			if banner := evalJS[string](b, "document.querySelector('.flash.good')?.innerText ?? ''"); !strings.Contains(banner, want) {
 				t.Errorf("the banner is %q on:\n%s", banner, b.Text())
 			}
