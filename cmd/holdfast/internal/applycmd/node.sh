@@ -17,7 +17,7 @@ is() { if "$@" >/dev/null 2>&1; then echo true; else echo false; fi; }
 service_property() { systemctl show --value --property "$1" holdfastd; }
 
 # put NAME CONTENT appends to a file for the next action.
-put() { decode "$2" >>"$work/in/$(decode "$1")"; }
+put() { decode "$2" >>"$work/in/$(decode "$1")" || put_error="cannot write to $work"; }
 
 # run ACTION ARGUMENT... replies with one line: a marker, the exit code, the output and the errors.
 run() {
@@ -32,6 +32,7 @@ run() {
     fi
     (
         set -e
+        [ -z "${put_error:-}" ] || { echo "$put_error" >&2 && false; }
         "$@"
     ) </dev/null >out 2>err
     code=$?
@@ -93,8 +94,8 @@ report() {
 
 # is_valid PROGRAM ENV checks those settings together with the staged files.
 is_valid() {
-    sed "s|$etc/|$work/staged/|g" "$2" >staged/env
-    "$1" check-env --config "$2" && env -i STATE_DIRECTORY=/var/lib/holdfast "$1" --config staged/env --check-config
+    sed "s|$etc/|$work/staged/|g" "$2" >staged/env &&
+        "$1" check-env --config "$2" && env -i STATE_DIRECTORY=/var/lib/holdfast "$1" --config staged/env --check-config
 } >/dev/null 2>problems
 
 # validate ACTION checks the files that were put, with the program that will read them.
@@ -127,18 +128,18 @@ copy_files() {
     [ -d "$etc" ] || install -d -m 750 -g holdfast "$etc"
     for name; do
         if [ -e "$from/$name" ]; then
-            install -m 640 -g holdfast "$from/$name" "$etc/.new"
-            sync "$etc/.new"
-            mv "$etc/.new" "$etc/$name"
+            install -m 640 -g holdfast "$from/$name" "$etc/.new" && sync "$etc/.new" && mv "$etc/.new" "$etc/$name" || return
         fi
     done
     sync "$etc"
 }
 
-# restore puts back the files that were replaced since the last reload or restart.
+# restore ACTION puts back the files that were replaced since it has been pending.
 restore() {
-    for file in backup/*; do [ ! -e "$file" ] || copy_files backup "${file#backup/}"; done
+    for file in "/run/holdfast-apply.$1.backup"/*; do [ ! -e "$file" ] || copy_files "${file%/*}" "${file##*/}" || return; done
 }
+
+clear_pending() { rm -rf "/run/holdfast-apply.$1" "/run/holdfast-apply.$1.backup"; }
 
 # install_files ACTION WITH_PACKAGE NAME... installs those of the files that were put. ACTION must follow.
 # It prints a warning, if there is one.
@@ -146,9 +147,12 @@ install_files() {
     action=$1 with_package=$2
     shift 2
     validate "$action"
+    is_pending "$action" || clear_pending "$action"
     [ "$with_package" = false ] || install_package >/dev/null
-    mkdir -p backup
-    for name; do [ ! -e "$etc/$name" ] || cp "$etc/$name" backup; done
+    # It has the files that the running process has read, also after an interrupted run.
+    backup=/run/holdfast-apply.$action.backup
+    install -d -m 700 "$backup"
+    for name; do [ ! -e "$etc/$name" ] || [ -e "$backup/$name" ] || cp "$etc/$name" "$backup"; done
     was_pending=$(is is_pending "$action")
     mark_pending "$action"
     copy_files in revision "$@"
@@ -162,20 +166,23 @@ install_files() {
         return
     fi
     cat problems >&2
-    restore
-    "$was_pending" || rm "/run/holdfast-apply.$action"
+    restore "$action"
+    "$was_pending" || clear_pending "$action"
     return 1
 }
 
 # A process that is older than its program or its settings reloads too, but cannot confirm that. Its restart follows.
 reload() {
-    if is_running && ! systemctl reload holdfastd && ! needs_restart; then
-        show_log
-        restore
-        systemctl reload holdfastd
-        return 1
+    if is_running && ! systemctl reload holdfastd; then
+        if ! needs_restart; then
+            show_log
+            restore reload
+            systemctl reload holdfastd
+            return 1
+        fi
+        echo "the reload is not confirmed until the node has restarted"
     fi
-    rm -r /run/holdfast-apply.reload backup
+    clear_pending reload
 }
 
 # restart also starts. If that fails, a node that was running starts again with its previous files.
@@ -183,11 +190,11 @@ restart() {
     was_running=$(is is_running)
     systemctl enable --quiet holdfastd
     if systemctl restart holdfastd; then
-        rm -r backup
+        clear_pending restart
         return
     fi
     show_log
-    if "$was_running" && restore && systemctl restart holdfastd; then
+    if "$was_running" && restore restart && systemctl restart holdfastd; then
         echo "The node is running with its previous files." >&2
     else
         echo "The node is down. If a new package is the cause, apply the previous one." >&2

@@ -119,29 +119,41 @@ func (m *machine) report() rollout.Machine {
 	return report.Machine
 }
 
-// observeCluster asks the running nodes for the status, until one reaches the active node.
+// observeCluster asks the running nodes for the status, until one reaches the active node. In priority
+// mode it asks all, because each side of a partition has an active node.
 func (r *run) observeCluster() {
 	r.state.View, r.informant = nil, ""
+	r.state.Split = false
 	r.viewErr = errors.New("none is running")
 	for _, peer := range r.state.Folder.Peers() {
 		// A machine of another cluster must not get the admin's token.
 		if m := r.state.Machines[peer.Name]; !m.Running || len(m.Config.Peers) == 0 || !r.state.Folder.Owns(m) {
 			continue
 		}
-		r.informant = peer.Name
-		var view rollout.View
-		text, err := r.cli("status", "--output", "json")
-		r.viewErr = cmp.Or(err, json.Unmarshal([]byte(text), &view))
-		if r.viewErr == nil {
-			r.state.View = &view
+		view := new(rollout.View)
+		text, err := r.cliOn(r.state.Machines[peer.Name].Config, peer.Name, "status", "--output", "json")
+		switch err = cmp.Or(err, json.Unmarshal([]byte(text), view)); {
+		case r.state.View != nil:
+			r.state.Split = r.state.Split || (err == nil && view.Active != r.state.View.Active)
+		case err == nil:
+			r.state.View = view
+			fallthrough
+		default:
+			r.informant, r.viewErr = peer.Name, err
+		}
+		if r.state.View != nil && r.state.IsRaft() {
 			return
 		}
 	}
 }
 
-// cli runs holdfast on the informant's machine, with that node's addresses and certificates.
+// cli runs holdfast on the informant's machine.
 func (r *run) cli(args ...string) (string, error) {
-	config := r.state.Machines[r.informant].Config
+	return r.cliOn(r.state.Machines[r.informant].Config, r.informant, args...)
+}
+
+// cliOn runs holdfast on a node's machine, with the addresses and certificates of its installed config.
+func (r *run) cliOn(config rollout.Config, node string, args ...string) (string, error) {
 	var urls []string
 	for _, peer := range config.Peers {
 		urls = append(urls, peer.URL()+path.Join("/", config.Settings["HOLDFAST_BASE_PATH"]))
@@ -152,5 +164,5 @@ func (r *run) cli(args ...string) (string, error) {
 			args = append(args, flag, file)
 		}
 	}
-	return r.machines[r.informant].do(map[string]string{clusterdir.AdminTokenFile: r.adminToken}, args...)
+	return r.machines[node].do(map[string]string{clusterdir.AdminTokenFile: r.adminToken}, args...)
 }

@@ -2,11 +2,7 @@ package applycmd
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
-	"maps"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -98,7 +94,7 @@ func (r *run) takeSteps(ctx context.Context) error {
 		return plan.Unreached
 	}
 	for deadline := time.Now().Add(waitLimit); len(plan.Steps) > 0; {
-		awaited, err := r.take(plan.Steps[0])
+		awaited, err := r.take(plan.Steps[0], plan.Steps[1:])
 		switch {
 		case err != nil:
 			return fmt.Errorf("%s %s: %w", plan.Steps[0].Action, plan.Steps[0].Node, err)
@@ -132,85 +128,4 @@ func (r *run) printStatus() {
 	if err != nil {
 		r.app.Warn("the status: %v", err)
 	}
-}
-
-// identify tells apart the steps of one run: a node may restart twice, but with different settings.
-func identify(step rollout.Step) string {
-	return fmt.Sprint(step.Action, step.Node, step.Config.Files[rollout.EnvFile])
-}
-
-// take takes a step. If it must be tried again later, awaited says why.
-func (r *run) take(step rollout.Step) (awaited string, err error) {
-	if step.Action == rollout.Wait && r.viewErr != nil {
-		return fmt.Sprintf("%s (%v)", step, r.viewErr), nil
-	}
-	if step.Action == rollout.Wait {
-		return step.String(), nil
-	}
-	if r.done[identify(step)] {
-		return "", fmt.Errorf("this step has not lasted; see journalctl -u holdfastd on %s", step.Node)
-	}
-	if err := r.recordRevision(); err != nil {
-		return "", err
-	}
-	// The files wait for consent too, so that a node does not keep running beside files that it has not read.
-	if awaited := r.askConsent(step); awaited != "" {
-		return awaited, nil
-	}
-	r.progress(step.String())
-	files := map[string]string{revisionFile: r.revision}
-	maps.Copy(files, step.Config.Files)
-	switch step.Action {
-	case rollout.Remove:
-		_, err = r.cli("member", "remove", step.Node, "--yes")
-	case rollout.Stop:
-		_, err = r.machines[step.Node].do(files, "stop")
-	default:
-		awaited, err = r.install(step, files)
-	}
-	r.done[identify(step)] = awaited == ""
-	return awaited, err
-}
-
-// install installs the files of a step, and makes the node read them.
-func (r *run) install(step rollout.Step, files map[string]string) (awaited string, err error) {
-	m, action := r.machines[step.Node], "restart"
-	if step.Action == rollout.Reload {
-		action = "reload"
-	}
-	warning, err := m.do(files, slices.Concat([]string{"install_files", action, strconv.FormatBool(step.Package)}, step.Files)...)
-	if err != nil {
-		return "", err
-	}
-	if warning != "" {
-		r.app.Warn("%s: %s", step.Node, strings.TrimSpace(warning))
-	}
-	if awaited := r.askConsent(step); awaited != "" { // the installation has taken time
-		return awaited, nil
-	}
-	_, err = m.do(nil, action)
-	return "", err
-}
-
-// askConsent returns what to wait for, if the step needs the consent of member can-stop and does not get it.
-func (r *run) askConsent(step rollout.Step) (awaited string) {
-	if !step.NeedsConsent {
-		return ""
-	}
-	if _, err := r.cli("member", "can-stop", step.Node); err != nil {
-		return fmt.Sprintf("wait until %s can stop (%v)", step.Node, err)
-	}
-	return ""
-}
-
-// recordRevision adds this run to the folder before it changes any node. A run that takes over also
-// adds the revisions of the other copy, which the nodes that it does not change will keep.
-func (r *run) recordRevision() error {
-	if r.revision != "" {
-		return nil
-	}
-	r.revision = time.Now().UTC().Format(time.RFC3339) + " " + rand.Text()
-	revisions := append(r.state.UnknownRevisions(), r.revision)
-	r.state.Folder.Revisions = append(r.state.Folder.Revisions, revisions...)
-	return clusterdir.Record(r.dir, revisions...)
 }

@@ -21,6 +21,7 @@ import (
 type lab struct {
 	t        *testing.T
 	dir      string
+	isolated string // a node that reaches no other
 	noStatus bool
 	nodes    map[string]*labNode
 	log      []string                     // the requests that change something or ask for consent
@@ -32,6 +33,7 @@ type labNode struct {
 	name    string
 	files   map[string]string
 	pending bool
+	stopped bool
 	lost    error
 	asked   bool // it has got the admin's token
 }
@@ -92,14 +94,17 @@ func (n *labNode) run(r request) (reply, error) {
 		for name, content := range n.files {
 			files = append(files, map[string][]byte{"Name": []byte(name), "Content": []byte(content)})
 		}
-		return jsonReply(map[string]any{"Files": files, "Running": true, "HasJournal": true, "Installed": 4, "NeedsRestart": n.pending})
+		return jsonReply(map[string]any{"Files": files, "Running": !n.stopped, "HasJournal": true, "Installed": 4, "NeedsRestart": n.pending})
 	case "cli":
 		n.asked = true
-		if r.args[1] == "status" && n.lab.noStatus {
+		if r.args[1] == "status" && (n.lab.noStatus || (n.name == n.lab.isolated && n.stopped)) {
 			return reply{code: 125, stderr: "holdfast: not authorized"}, nil
 		}
 		if r.args[1] == "status" {
 			view := rollout.View{Active: "a"}
+			if n.name == n.lab.isolated {
+				view.Active = n.name
+			}
 			for _, name := range labNames {
 				view.Nodes = append(view.Nodes, rollout.NodeView{Name: name, Role: "standby", Alive: true, Answers: true, Synced: true})
 			}
@@ -111,6 +116,7 @@ func (n *labNode) run(r request) (reply, error) {
 	if !n.lab.fault(entry) {
 		return reply{code: 1, stderr: "the reason"}, nil
 	}
+	n.stopped = n.stopped && r.args[0] != "restart"
 	n.pending = (n.pending && r.args[0] != "restart") || r.args[0] == "install_files"
 	if r.args[0] == "install_files" {
 		for _, name := range append(r.args[3:], revisionFile) {
@@ -264,6 +270,29 @@ func TestRevisionsWithoutAFinalNewline(t *testing.T) {
 	if folder, err := clusterdir.Read(l.dir); err != nil || len(folder.Revisions) != 2 {
 		t.Errorf("%q, %v", folder.Revisions, err)
 	}
+}
+
+func TestPartitionInPriorityMode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t)
+		l.isolated = "c"
+		output, log := l.apply()
+		expect(t, output, log, "ERROR gave up after 2m: wait for the nodes to reach each other", claims)
+		l.nodes["c"].stopped = true
+		if output, log := l.apply(); !strings.Contains(output, "2m: wait until the machine of c reaches the active node") || strings.Contains(log, "restart") {
+			t.Errorf("%s\n%s", output, log)
+		}
+	})
+}
+
+func TestNoneStartsUnlessAllCan(t *testing.T) {
+	l := newLab(t)
+	for _, n := range l.nodes {
+		n.stopped = true
+	}
+	l.fault = func(entry string) bool { return entry != "install_files c" }
+	output, log := l.apply()
+	expect(t, output, log, "ERROR start a: c must start too: the reason", claims+", install_files b, install_files c")
 }
 
 func TestOtherClusterGetsNoToken(t *testing.T) {

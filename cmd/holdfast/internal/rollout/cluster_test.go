@@ -143,14 +143,20 @@ func (c *cluster) usePriorityMode() {
 
 func (c *cluster) forget() { c.Folder.Formed, c.Folder.Revisions, c.View = false, nil, nil }
 
-// summary has one phrase for each step. "?" marks consent, "+" the package, "@" a held cluster
-// version, and brackets a list that is not the folder's.
+// summary has one phrase for each step. "?" marks consent, ">" MustReachActive, "&" InstallsFirst,
+// "+" the package, "@" a held cluster version, and brackets a list that is not the folder's.
 func (c *cluster) summary(plan Plan) string {
 	var phrases []string
 	for _, step := range plan.Steps {
 		phrase := strings.Fields(string(step.Action))[0] + " " + step.Node
 		if step.NeedsConsent {
 			phrase += "?"
+		}
+		if step.MustReachActive {
+			phrase += ">"
+		}
+		if step.InstallsFirst {
+			phrase += "&"
 		}
 		if step.Package {
 			phrase += "+"

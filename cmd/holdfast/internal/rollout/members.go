@@ -63,7 +63,7 @@ func (p *planner) newMemberChange() (c memberChange, err error) {
 		} else {
 			c.dead = append(c.dead, name)
 		}
-		if p.formed && (p.View == nil || (p.isMember(name) && (p.isRaft() || m.Running))) {
+		if p.formed && (p.View == nil || (p.isMember(name) && (p.IsRaft() || m.Running))) {
 			staying = append(staying, name)
 		}
 	}
@@ -75,7 +75,7 @@ func (p *planner) newMemberChange() (c memberChange, err error) {
 	for _, want := range p.Folder.Nodes {
 		c.interim = append(c.interim, want.With(PeersSetting, peers.String()))
 	}
-	if p.View == nil || !p.isRaft() {
+	if p.View == nil || !p.IsRaft() {
 		return c, nil
 	}
 	members := slices.DeleteFunc(slices.Clone(p.Folder.Peers()), func(peer Peer) bool { return !p.isMember(peer.Name) })
@@ -112,7 +112,7 @@ func (p *planner) interimPeers() Peers {
 			added = append(added, peer)
 		}
 	}
-	if p.View != nil && p.isRaft() && len(p.Folder.Nodes)-len(added) < minVoters {
+	if p.View != nil && p.IsRaft() && len(p.Folder.Nodes)-len(added) < minVoters {
 		return append(peers, added...)
 	}
 	return peers
@@ -143,7 +143,7 @@ func (p *planner) retire(names []string) {
 		case p.View.node(name).Alive:
 			p.add(Step{Action: Wait, Node: name, Detail: "to be stopped by hand, because its machine cannot be reached"})
 		}
-		if p.isRaft() && p.isMember(name) {
+		if p.IsRaft() && p.isMember(name) {
 			p.add(Step{Action: Remove, Node: name})
 		}
 	}

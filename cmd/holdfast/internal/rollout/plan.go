@@ -107,6 +107,10 @@ func (p *planner) addSteps(allReached bool) error {
 			}
 		}
 	}
+	if p.Split {
+		p.add(Step{Action: Wait, Node: "the nodes", Detail: "to reach each other: more than one is active"})
+		return nil
+	}
 	change, err := p.newMemberChange()
 	if err != nil {
 		return err
@@ -114,7 +118,7 @@ func (p *planner) addSteps(allReached bool) error {
 	for _, want := range change.interim {
 		m := p.Machines[want.Name()]
 		// In priority mode, a node that starts during a partition can become a second active node.
-		if m.Unreachable == "" && !m.Running && (allReached || (p.isRaft() && m.HasLog)) && !(p.formed && m.isBlank()) {
+		if m.Unreachable == "" && !m.Running && (allReached || (p.IsRaft() && m.HasLog)) && !(p.formed && m.isBlank()) {
 			p.install(Start, want)
 		}
 	}
@@ -180,6 +184,10 @@ func (p *planner) install(action Action, want Config) {
 	want = p.held(want)
 	step := Step{Action: action, Node: want.Name(), Config: want, Files: changedFiles(m.Config, want), Package: m.Packaged != 0}
 	step.NeedsConsent = m.Running && p.formed
+	if action == Start && p.formed && !p.IsRaft() {
+		step.MustReachActive = p.View != nil || m.isBlank()
+		step.InstallsFirst = !step.MustReachActive
+	}
 	details := describeFiles(m.Config, want, step.Files)
 	if step.Package {
 		details = slices.Insert(details, 0, "the package")

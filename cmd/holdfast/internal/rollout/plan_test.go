@@ -114,6 +114,16 @@ func TestPlans(t *testing.T) {
 		{"the last node needs none", four, func(c *cluster) { old(c); c.list(three) }, "stop d?, remove d, restart c?, restart b?, restart a?"},
 		{"a removal in priority mode", four, func(c *cluster) { c.list(three); c.usePriorityMode() }, "stop d?, restart c?, restart b?, restart a?"},
 
+		{"starts in priority mode", three, func(c *cluster) { c.usePriorityMode(); c.stop("b"); c.wipe("c") }, "start b>, wait b, start c>"},
+		{"all are down in priority mode", three, func(c *cluster) { c.usePriorityMode(); c.stop(three); c.wipe("c"); c.View = nil }, "start a&, start b&, wait a node, start c>"},
+		{"a split brain", three, func(c *cluster) { c.usePriorityMode(); setting(c); c.revoke(); c.stop("c"); c.Split = true }, "reload a[tokens], reload b[tokens], wait the nodes"},
+		{"priority mode without a journal or a status", three, func(c *cluster) {
+			c.usePriorityMode()
+			c.forget()
+			c.machine("*", func(m *Machine) { m.HasJournal, m.Revision = false, "" })
+			setting(c)
+		}, "wait a node, restart c?, restart b?, restart a?"},
+
 		{"another copy, with the same files", three, otherCopy, ""},
 		{"a take-over", three, func(c *cluster) { otherCopy(c); setting(c); c.TakeOver = true }, "restart c?, restart b?, restart a?"},
 		{"a folder that has never been applied", three, func(c *cluster) {

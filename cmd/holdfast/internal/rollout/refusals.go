@@ -65,7 +65,7 @@ func (s *State) checkMachine(m Machine, want Config) error {
 // checkRolls returns why a node that runs with have would not link with one that runs with want.
 func (s *State) checkRolls(have, want Config) error {
 	switch {
-	case !s.keepsOrder(have.Peers, want.Peers) && s.isRaft():
+	case !s.keepsOrder(have.Peers, want.Peers) && s.IsRaft():
 		return fmt.Errorf("%s must keep its order, which is %s, with new nodes at its end", PeersSetting, joinNames(have.Peers.names()))
 	case !s.keepsOrder(have.Peers, want.Peers):
 		return fmt.Errorf("in priority mode, %s can change only at its end", PeersSetting)
@@ -82,7 +82,7 @@ func (s *State) checkRolls(have, want Config) error {
 }
 
 func (s *State) keepsOrder(have, want Peers) bool {
-	if !s.isRaft() {
+	if !s.IsRaft() {
 		return keepsPositions(have, want)
 	}
 	remaining := slices.DeleteFunc(slices.Clone(have), func(p Peer) bool { return !want.Has(p.Name) })
@@ -141,7 +141,7 @@ func (s *State) checkBlankMachines() error {
 			blank = append(blank, p.Name)
 		}
 	}
-	if len(blank) == len(members) || (s.isRaft() && 2*len(blank) >= len(members)) {
+	if len(blank) == len(members) || (s.IsRaft() && 2*len(blank) >= len(members)) {
 		return fmt.Errorf("the machines of %s have lost their locks, and the others cannot serve without them. "+
 			"Clients may still hold those locks; see docs/running/raft.md#recover", joinNames(blank))
 	}

@@ -15,6 +15,7 @@ type State struct {
 	Folder   Folder
 	Machines map[string]Machine // by node name: the folder's nodes, and its Leavers
 	View     *View              // nil unless the active node responds
+	Split    bool               // the machines see different active nodes
 
 	TakeOver     bool // apply the folder although it is behind the nodes
 	RaiseVersion bool // let the cluster version rise
@@ -83,11 +84,12 @@ func (v *View) node(name string) NodeView {
 	return NodeView{}
 }
 
-func (s *State) isRaft() bool { return s.Folder.Nodes[0].Mode() == "raft" }
+// IsRaft reports whether the folder is in Raft mode.
+func (s *State) IsRaft() bool { return s.Folder.Nodes[0].Mode() == "raft" }
 
 // isMember reports whether the serving cluster counts the named node as one of its own.
 func (s *State) isMember(name string) bool {
-	if s.View == nil || !s.isRaft() {
+	if s.View == nil || !s.IsRaft() {
 		return s.View.node(name).Name != ""
 	}
 	return slices.ContainsFunc(s.View.Raft.Members, func(m Member) bool { return m.Name == name })
@@ -99,12 +101,13 @@ func (s *State) isReady(name string) bool {
 	if !n.Answers || !n.Synced || (n.Role != "active" && n.Role != "standby") {
 		return false
 	}
-	return !s.isRaft() || slices.Contains(s.View.Raft.Members, Member{Name: name, Voter: true, Alive: true})
+	return !s.IsRaft() || slices.Contains(s.View.Raft.Members, Member{Name: name, Voter: true, Alive: true})
 }
 
 // hasFormed reports whether the cluster may have granted a lock.
 func (s *State) hasFormed() bool {
-	return s.Folder.Formed || s.View != nil || slices.ContainsFunc(s.ownMachines(), func(m Machine) bool { return m.HasLog || m.HasJournal })
+	mayHaveGranted := func(m Machine) bool { return m.HasLog || m.HasJournal || (m.Running && !s.IsRaft()) }
+	return s.Folder.Formed || s.View != nil || slices.ContainsFunc(s.ownMachines(), mayHaveGranted)
 }
 
 // ownMachines returns the machines that the folder owns.

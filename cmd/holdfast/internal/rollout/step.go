@@ -32,6 +32,10 @@ type Step struct {
 	Package bool     // install the package too
 
 	NeedsConsent bool // member can-stop must agree before the process ends
+
+	// In priority mode, a node that starts and reaches no other one serves alone. So its machine must
+	// reach the active node first. If there is none, all nodes get their files before any starts.
+	MustReachActive, InstallsFirst bool
 }
 
 func (s Step) String() string {

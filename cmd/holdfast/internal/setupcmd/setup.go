@@ -161,6 +161,11 @@ func (s *setup) runChange() error {
 	if err := change.write(created, replaced); err != nil {
 		return err
 	}
+	for _, old := range folder.Peers() {
+		if i := change.peers.Index(old.Name); i >= 0 && change.peers[i].Host != old.Host {
+			s.app.Warn("apply does not touch %s; run systemctl disable --now holdfastd there, now or when it returns", old.Host)
+		}
+	}
 	s.report(fmt.Sprintf("The folder has %d nodes now", len(change.peers)), applyFlags)
 	return nil
 }

@@ -39,6 +39,15 @@ succeeds 'holdfast token jobs --scope read --file cluster/tokens >jobs.token'
 apply_until_done 6
 for n in 1 2 3; do accepts_token "$n" jobs.token || fail "n$n refuses the new token"; done
 
+# A node that does not start gets back the files that an interrupted run has replaced.
+as_root n3 'mkdir /run/systemd/system/holdfastd.service.d
+    printf "[Service]\nExecStartPost=/bin/sh -c \"! grep -q UI=off /etc/holdfast/env\"\n" >/run/systemd/system/holdfastd.service.d/fail.conf
+    systemctl daemon-reload'
+succeeds ': >seen; cp cluster/n3/env env; echo HOLDFAST_UI=off >>cluster/n3/env'
+fails 'holdfast apply cluster' '^restart n3: env'
+fails 'PATH=/usr/bin:/bin bin/holdfast apply cluster' 'running with its previous files'
+succeeds 'mv env cluster/n3/env'
+
 # n4 must join, and the nodes be upgraded, before n2 can leave. So the others restart twice.
 succeeds 'holdfast setup cluster --add n4=10.0.0.4 --remove n2; sed -i s/MAX_LEASE=1h/MAX_LEASE=2h/ cluster/*/env'
 apply_until_done 10 "--package holdfast-$NEW.deb"

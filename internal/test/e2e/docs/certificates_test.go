@@ -50,7 +50,11 @@ func TestPythonAcceptsDocumentedCertificates(t *testing.T) {
 				s.expectLock(node, "n1.example", "ca.crt", "ann")
 			})
 			t.Run("renewed after OpenSSL", func(t *testing.T) {
-				s := newSite(t, opensslCA+blockWith(t, "docs/running/security.md", "n1/node.crt")+setup+". --renew")
+				commands := setup + ". n1=n1.example n2=n2.example n3=n3.example" + opensslCA
+				for _, name := range []string{"n1", "n2", "n3"} {
+					commands += strings.ReplaceAll(blockWith(t, "docs/running/security.md", "n1/node.crt"), "n1", name)
+				}
+				s := newSite(t, commands+setup+". --renew")
 				s.expectLock(s.startNode("n1/node"), "n1.example", "ca.crt", "n1/node")
 			})
 			t.Run("kubernetes.md", func(t *testing.T) {

@@ -1,0 +1,121 @@
+package applycmd
+
+import (
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"holdfast/cmd/holdfast/internal/clusterdir"
+	"holdfast/cmd/holdfast/internal/rollout"
+)
+
+// identify tells apart the steps of one run: a node may restart twice, but with different settings.
+func identify(step rollout.Step) string {
+	return fmt.Sprint(step.Action, step.Node, step.Config.Files[rollout.EnvFile])
+}
+
+// take takes a step, which the later ones follow. If it must be tried again, awaited says why.
+func (r *run) take(step rollout.Step, later []rollout.Step) (awaited string, err error) {
+	switch {
+	case step.Action == rollout.Wait && r.viewErr != nil:
+		return fmt.Sprintf("%s (%v)", step, r.viewErr), nil
+	case step.Action == rollout.Wait:
+		return step.String(), nil
+	case r.done[identify(step)]:
+		return "", fmt.Errorf("this step has not lasted; see journalctl -u holdfastd on %s", step.Node)
+	}
+	if err := r.recordRevision(); err != nil {
+		return "", err
+	}
+	// The files wait for consent too, so that a node does not keep running beside files that it has not read.
+	if awaited := r.askConsent(step); awaited != "" {
+		return awaited, nil
+	}
+	r.progress(step.String())
+	switch step.Action {
+	case rollout.Remove:
+		_, err = r.cli("member", "remove", step.Node, "--yes")
+	case rollout.Stop:
+		err = r.change(step, "stop")
+	default:
+		awaited, err = r.install(step, later)
+	}
+	r.done[identify(step)] = awaited == ""
+	return awaited, err
+}
+
+// install installs the files of a step, and makes the node read them.
+func (r *run) install(step rollout.Step, later []rollout.Step) (awaited string, err error) {
+	for _, other := range later {
+		if step.InstallsFirst && other.InstallsFirst {
+			if err := r.installFiles(other); err != nil {
+				return "", fmt.Errorf("%s must start too: %w", other.Node, err)
+			}
+		}
+	}
+	if err := r.installFiles(step); err != nil {
+		return "", err
+	}
+	if awaited := r.askConsent(step); awaited != "" { // the installation has taken time
+		return awaited, nil
+	}
+	if step.MustReachActive {
+		if _, err := r.cliOn(step.Config, step.Node, "status"); err != nil {
+			return fmt.Sprintf("wait until the machine of %s reaches the active node (%v)", step.Node, err), nil
+		}
+	}
+	if err = r.change(step, serviceAction(step)); err != nil && step.InstallsFirst {
+		err = fmt.Errorf("%w\nStop the other nodes unless you can start this one at once: they will serve without its locks", err)
+	}
+	return "", err
+}
+
+// serviceAction returns the action of node.sh that makes the node read the files of a step.
+func serviceAction(step rollout.Step) string {
+	if step.Action == rollout.Reload {
+		return "reload"
+	}
+	return "restart"
+}
+
+func (r *run) installFiles(step rollout.Step) error {
+	return r.change(step, slices.Concat([]string{"install_files", serviceAction(step), strconv.FormatBool(step.Package)}, step.Files)...)
+}
+
+// change runs an action of node.sh with the files of a step, and passes on its warning.
+func (r *run) change(step rollout.Step, args ...string) error {
+	files := map[string]string{revisionFile: r.revision}
+	maps.Copy(files, step.Config.Files)
+	warning, err := r.machines[step.Node].do(files, args...)
+	if err == nil && warning != "" {
+		r.app.Warn("%s: %s", step.Node, strings.TrimSpace(warning))
+	}
+	return err
+}
+
+// askConsent returns what to wait for, if the step needs the consent of member can-stop and does not get it.
+func (r *run) askConsent(step rollout.Step) (awaited string) {
+	if !step.NeedsConsent {
+		return ""
+	}
+	if _, err := r.cli("member", "can-stop", step.Node); err != nil {
+		return fmt.Sprintf("wait until %s can stop (%v)", step.Node, err)
+	}
+	return ""
+}
+
+// recordRevision adds this run to the folder before it changes any node. A run that takes over also
+// adds the revisions of the other copy, which the nodes that it does not change will keep.
+func (r *run) recordRevision() error {
+	if r.revision != "" {
+		return nil
+	}
+	r.revision = time.Now().UTC().Format(time.RFC3339) + " " + rand.Text()
+	revisions := append(r.state.UnknownRevisions(), r.revision)
+	r.state.Folder.Revisions = append(r.state.Folder.Revisions, revisions...)
+	return clusterdir.Record(r.dir, revisions...)
+}
