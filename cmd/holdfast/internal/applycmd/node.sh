@@ -82,9 +82,12 @@ report() {
     service_property LoadState >/dev/null # fails without systemd
     packaged=0
     is_package_installed || packaged=$(highest_version package/usr/bin/holdfastd)
-    printf '{"Files": [{}'
+    printf '{"Files": ['
+    comma=
     for file in "$etc"/*; do
-        [ ! -f "$file" ] || printf ', {"Name": "%s", "Content": "%s"}' "$(printf %s "${file##*/}" | encode)" "$(head -c 4M "$file" | encode)"
+        [ -f "$file" ] || continue
+        printf '%s{"Name": "%s", "Content": "%s"}' "$comma" "$(printf %s "${file##*/}" | encode)" "$(head -c 4M "$file" | encode)"
+        comma=,
     done
     echo "], \"HasLog\": $(is has_data raft-member "$1"), \"HasJournal\": $(is has_data journal "$1"),
         \"Running\": $(is is_running), \"Enabled\": $(is systemctl is-enabled holdfastd),

@@ -39,7 +39,8 @@ succeeds 'holdfast acquire long --lease 90m'
 # Five nodes, and then four, without the second, and three, without the first, whose machine is dead.
 succeeds "holdfast setup cluster --add n4=10.0.0.4 n5=10.0.0.5; holdfast apply cluster --package holdfast-$NEW.deb"
 expect_settled 5 "$NEW"
-succeeds 'holdfast setup cluster --remove n2; holdfast apply cluster'
+succeeds 'holdfast setup cluster --remove n2; holdfast token early --revoke --file cluster/tokens; holdfast apply cluster'
+printed '^reload n2: tokens'
 is_retired n2 || fail "n2 is still enabled, or has lost its data"
 expect_settled 4 "$NEW"
 ip link set n1 down
