@@ -8,13 +8,7 @@ import (
 	"testing"
 )
 
-// The release from which holdfast apply must upgrade, and to which it must roll back.
-const (
-	previousCommit  = "3dac9649"
-	previousVersion = "0.2.6"
-)
-
-// TestApply runs the scenarios in testdata/apply on machines with a real sshd and systemd.
+// TestApply runs the scenarios in testdata/apply on machines with a real sshd and systemd. Some begin with the last release.
 func TestApply(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("the namespaces need root")
@@ -24,6 +18,8 @@ func TestApply(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	previousCommit := runShell(t, root, "tail -n 1 tools/released")
+	previousVersion := runShell(t, root, "git show "+previousCommit+":VERSION")
 	version := strings.TrimSpace(string(readFile(t, root+"/VERSION")))
 	exports := fmt.Sprintf("export PACKAGES='%s' OLD=%s NEW=%s DATA='%s/deploy/check/testdata'\n", t.TempDir(), previousVersion, version, root)
 	runShell(t, t.TempDir(), exports+`git -C "$DATA/../../.." archive `+previousCommit+` | tar -x

@@ -21,7 +21,7 @@ var areas = []area{
 	{"redis", "the Redis proxy", "redis-locks"},
 	{"dashboard", "the dashboard", "race cluster"},
 	{"examples", "the examples, the README and client/fence", "race cluster"},
-	{"deploy", "deploy/, the image and packaging", "deploy demos release"},
+	{"deploy", "deploy/, the image, packaging and holdfast apply", "deploy apply demos release"},
 	{"bench", "bench/", "bench"},
 }
 

@@ -134,7 +134,8 @@ func fullTier(ordinary []string) []phase {
 		},
 		{{ // These build what they test, or measure time.
 			{name: "java-release", flags: "-timeout 1h", packages: e2e, tests: javaReleases},
-			{name: "deploy", module: "deploy/check", flags: "-parallel 8", packages: "./...", skip: demos},
+			{name: "deploy", module: "deploy/check", flags: "-parallel 8", packages: "./...", skip: append([]string{"TestApply"}, demos...)},
+			{name: "apply", module: "deploy/check", flags: "-timeout 1h", packages: ".", tests: []string{"TestApply"}},
 			{name: "timed", env: harness.AloneEnv + "=1", flags: "-p 1", timed: true},
 			{name: "demos", module: "deploy/check", flags: "-parallel 2", packages: ".", tests: demos},
 			{name: "fuzz", shell: "FUZZTIME=5 FUZZTARGETS='" + fuzzed + "' tools/fuzz.sh"},
