@@ -20,9 +20,16 @@ import (
 // A signal has no response, so "holdfastd reload" connects to a socket instead, and the node reloads and
 // reports the result. The socket is abstract, so it needs no directory and works on a full disk.
 
-const reloadTimeout = 30 * time.Second
+const (
+	reloadTimeout = 30 * time.Second
+	// exitRestartNeeded tells holdfast apply that the files are not at fault.
+	exitRestartNeeded = 3
+)
 
-type reloadResult struct{ Error string } // empty if the reload succeeded
+type reloadResult struct {
+	Error              string // empty if the reload succeeded
+	EnvironmentChanged bool
+}
 
 func reloadSocket(pid int) string { return fmt.Sprint("@holdfastd/reload/", pid) }
 
@@ -65,26 +72,26 @@ func respondToReload(nc net.Conn, reload func(bool) error) {
 	if _, err := io.ReadFull(nc, digest); err != nil {
 		return
 	}
-	var result reloadResult
-	if err := reload(!bytes.Equal(digest, credentialsDigest())); err != nil {
+	result := reloadResult{EnvironmentChanged: !bytes.Equal(digest, credentialsDigest())}
+	if err := reload(result.EnvironmentChanged); err != nil {
 		result.Error = err.Error()
 	}
 	nc.SetDeadline(time.Now().Add(time.Second))
 	_ = json.NewEncoder(nc).Encode(result) // the command reports a missing result
 }
 
-// requestReload has the service's node reload, and returns nil only if its new settings are in force.
-func requestReload() error {
+// requestReload has the service's node reload, and succeeds only if its new settings are in force.
+func requestReload() (exitCode int, err error) {
 	pid, err := strconv.Atoi(os.Getenv("MAINPID"))
 	if err != nil || pid <= 0 {
-		return errors.New("MAINPID does not name the node's process: use systemctl reload holdfastd")
+		return exitFailed, errors.New("MAINPID does not name the node's process: use systemctl reload holdfastd")
 	}
 	nc, err := dialReloadSocket(pid)
 	if err != nil {
 		if err := syscall.Kill(pid, syscall.SIGHUP); err != nil {
-			return fmt.Errorf("signal process %d: %w", pid, err)
+			return exitFailed, fmt.Errorf("signal process %d: %w", pid, err)
 		}
-		return fmt.Errorf("sent SIGHUP, but the node cannot report the result, as before 0.3.0: read its log, or restart it (%w)", err)
+		return exitFailed, fmt.Errorf("sent SIGHUP, but the node cannot report the result, as before 0.3.0: read its log, or restart it (%w)", err)
 	}
 	defer nc.Close()
 	nc.SetDeadline(time.Now().Add(reloadTimeout))
@@ -92,11 +99,13 @@ func requestReload() error {
 	var result reloadResult
 	switch err := json.NewDecoder(nc).Decode(&result); {
 	case err != nil:
-		return fmt.Errorf("no result from the node, which may be stopping or run as another user: %w", err)
+		return exitFailed, fmt.Errorf("no result from the node, which may be stopping or run as another user: %w", err)
+	case result.EnvironmentChanged:
+		return exitRestartNeeded, errors.New(result.Error)
 	case result.Error != "":
-		return errors.New(result.Error)
+		return exitFailed, errors.New(result.Error)
 	}
-	return nil
+	return exitOK, nil
 }
 
 func dialReloadSocket(pid int) (net.Conn, error) {

@@ -6,4 +6,6 @@ import "errors"
 
 func serveReloads(func(bool) error) (stop func()) { return func() {} }
 
-func requestReload() error { return errors.New("this command needs Linux") }
+func requestReload() (exitCode int, err error) {
+	return exitFailed, errors.New("this command needs Linux")
+}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"regexp"
@@ -37,8 +36,19 @@ var (
 		"%j", "holdfastd", "%J", "holdfastd", "%f", "/holdfastd")
 )
 
-// copyUnit makes the copy from the unit's properties and files. It writes a warning to skipped for each thing that it leaves out.
-func copyUnit(ctx context.Context, unit map[string]string, files []string, skipped io.Writer) (*unitCopy, error) {
+// omissions are the commands and the required services that a copy leaves out.
+type omissions struct {
+	warnings      string
+	preparesStart bool // one of them may supply what the node needs, so a failure is no verdict
+}
+
+func (o *omissions) add(preparesStart bool, format string, args ...any) {
+	o.warnings += "holdfastd: warning: " + fmt.Sprintf(format, args...) + "\n"
+	o.preparesStart = o.preparesStart || preparesStart
+}
+
+// copyUnit makes the copy from the unit's properties and files.
+func copyUnit(ctx context.Context, unit map[string]string, files []string, skipped *omissions) (*unitCopy, error) {
 	c := &unitCopy{commands: map[string][]string{}}
 	for _, file := range files {
 		text, err := os.ReadFile(file)
@@ -65,7 +75,7 @@ func copyUnit(ctx context.Context, unit map[string]string, files []string, skipp
 			if key == "ExecStartPre" && isThisProgram(unit, program) && strings.HasPrefix(args, " check-env ") && !strings.Contains(args, ";") {
 				c.lines = append(c.lines, fmt.Sprintf("%s=%s%q%s", key, prefix, program, args))
 			} else {
-				fmt.Fprintf(skipped, "holdfastd: warning: this check does not run %s=%s, so the service may give another result\n", key, program)
+				skipped.add(key == "ExecStartPre", "this check does not run %s=%s, so the service may give another result", key, program)
 			}
 		}
 	}
@@ -82,7 +92,7 @@ func copyUnit(ctx context.Context, unit map[string]string, files []string, skipp
 }
 
 // addRequired adds the mounts that the service requires, which include those of RequiresMountsFor=. It starts no other service.
-func (c *unitCopy) addRequired(ctx context.Context, unit map[string]string, skipped io.Writer) error {
+func (c *unitCopy) addRequired(ctx context.Context, unit map[string]string, skipped *omissions) error {
 	for _, key := range []string{"Requires", "Requisite", "BindsTo"} {
 		for name := range strings.FieldsSeq(strings.NewReplacer(`"`, "", `\\`, `\`).Replace(unit[key])) {
 			if !strings.HasSuffix(name, ".service") && !strings.HasSuffix(name, ".mount") {
@@ -95,7 +105,7 @@ func (c *unitCopy) addRequired(ctx context.Context, unit map[string]string, skip
 				return fmt.Errorf("%w: %s", errNoStart, other["LoadError"])
 			case other["ActiveState"] == "active":
 			case strings.HasSuffix(name, ".service"):
-				fmt.Fprintf(skipped, "holdfastd: warning: the service requires %s, which is not active, and which this check does not start\n", name)
+				skipped.add(true, "the service requires %s, which is not active, and which this check does not start", name)
 			case unit["MainPID"] != "0":
 				return fmt.Errorf("%s is not mounted, and could hide the files of the running node; stop the service first", name)
 			default:

@@ -67,7 +67,7 @@ highest_version() {
 
 # mark_pending ACTION records that the running process needs it. The next process has another invocation ID.
 mark_pending() { service_property InvocationID >"/run/holdfast-apply.$1"; }
-is_pending() { is_running && [ "$(cat "/run/holdfast-apply.$1")" = "$(service_property InvocationID)" ]; }
+is_pending() { is_running && [ "$(cat "/run/holdfast-apply.$1" 2>/dev/null)" = "$(service_property InvocationID)" ]; }
 is_running() { systemctl is-active --quiet holdfastd; }
 needs_restart() { is_pending restart || readlink "/proc/$(service_property MainPID)/exe" | grep -q ' (deleted)$'; }
 
@@ -177,6 +177,8 @@ install_files() {
 # A process that is older than its program or its settings reloads too, but cannot confirm that. Its restart follows.
 reload() {
     if is_running && ! systemctl reload holdfastd; then
+        # With 3, the node reports that its settings have changed since it started.
+        if service_property ExecReload | grep -q 'status=3\b'; then mark_pending restart; fi
         if ! needs_restart; then
             show_log
             restore reload

@@ -22,6 +22,11 @@ stop_canary
 succeeds 'echo HOLDFAST_TLS_CLIENT_CA=/etc/holdfast/ca.crt | tee -a cluster/*/env; holdfast apply cluster'
 printed '3 of 3 voters reachable'
 
+# A setting that was changed on a node, without a restart, does not hold back the tokens.
+as_root n2 'cp -p /etc/holdfast/{ca,copy}.crt; sed -i s,TLS_CA=/etc/holdfast/ca,TLS_CA=/etc/holdfast/copy, /etc/holdfast/env'
+succeeds 'holdfast token jobs --scope read --file cluster/tokens >jobs.token; holdfast apply cluster'
+printed '^restart n2: env'
+
 # A service that check-service cannot check.
 as_root n2 'mkdir /run/systemd/system/holdfastd.service.d
     printf "[Service]\nExecStart=\nExecStart=/usr/bin/env holdfastd\n" >/run/systemd/system/holdfastd.service.d/wrapper.conf; systemctl daemon-reload'

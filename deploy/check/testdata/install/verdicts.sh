@@ -89,7 +89,8 @@ configure '' '[Unit]\nRequiresMountsFor=/var/my-volume'
 check 1 'stop the service first'
 [[ $(systemctl show -P ActiveState "$volume") == inactive ]]
 
-: 'A failure is no verdict if the check has skipped something.'
+: 'A failure is no verdict if the check has skipped something that runs before the node.'
+compare 2 HOLDFAST_MAX_KEYS HOLDFAST_MAX_KEYS=abc ExecStartPost=/bin/true
 fetch='/usr/bin/install -o holdfast /etc/holdfast/token /run/fetched'
 printf '[Service]\nType=oneshot\nExecStart=%s\n' "$fetch" >/etc/systemd/system/fetch.service
 for directives in "ExecStartPre=+$fetch" '[Unit]\nRequires=fetch.service\nAfter=fetch.service'; do
