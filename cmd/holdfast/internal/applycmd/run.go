@@ -34,23 +34,23 @@ type run struct {
 	viewErr   error           // why the state has no view
 	revision  string          // empty until the first change
 	done      map[string]bool // the completed steps, by identify
-	lastLine  string          // of the progress
+	printed   map[string]bool // lines of progress
 }
 
 func newRun(a *cli.App) *run {
-	return &run{app: a, machines: map[string]*machine{}, done: map[string]bool{}}
+	return &run{app: a, machines: map[string]*machine{}, done: map[string]bool{}, printed: map[string]bool{}}
 }
 
 func (r *run) print(text string) {
 	_, _ = r.app.Stdout.Write(escape.Unprintable([]byte(text))) // a closed output must not interrupt a restart
 }
 
-// progress prints a line, unless it repeats the last one.
+// progress prints a line, unless it has done so since the last completed step.
 func (r *run) progress(line string) {
-	if line != r.lastLine {
+	if !r.printed[line] {
 		r.print(line + "\n")
 	}
-	r.lastLine = line
+	r.printed[line] = true
 }
 
 func (r *run) close() {
@@ -100,6 +100,7 @@ func (r *run) takeSteps(ctx context.Context) error {
 			return fmt.Errorf("%s %s: %w", plan.Steps[0].Action, plan.Steps[0].Node, err)
 		case awaited == "":
 			deadline = time.Now().Add(waitLimit)
+			clear(r.printed)
 		case time.Now().After(deadline):
 			r.printStatus()
 			return fmt.Errorf("gave up after %s: %s\nFix the cause, and apply the folder again. "+

@@ -22,6 +22,7 @@ type lab struct {
 	t        *testing.T
 	dir      string
 	isolated string // a node that reaches no other
+	members  []rollout.Member
 	noStatus bool
 	nodes    map[string]*labNode
 	log      []string                     // the requests that change something or ask for consent
@@ -108,6 +109,7 @@ func (n *labNode) run(r request) (reply, error) {
 			for _, name := range labNames {
 				view.Nodes = append(view.Nodes, rollout.NodeView{Name: name, Role: "standby", Alive: true, Answers: true, Synced: true})
 			}
+			view.Raft.Members = n.lab.members
 			return jsonReply(view)
 		}
 		entry = r.args[2] + " " + r.args[3]
@@ -293,6 +295,27 @@ func TestNoneStartsUnlessAllCan(t *testing.T) {
 	l.fault = func(entry string) bool { return entry != "install_files c" }
 	output, log := l.apply()
 	expect(t, output, log, "ERROR start a: c must start too: the reason", claims+", install_files b, install_files c")
+}
+
+// A request for a removal is lost if the active node changes.
+func TestRemovalIsRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t)
+		for _, name := range labNames {
+			l.nodes[name].files["env"] += "HOLDFAST_CLUSTER_MODE=raft\n"
+			l.write(name+"/env", l.nodes[name].files["env"])
+			l.members = append(l.members, rollout.Member{Name: name, Voter: true, Alive: true})
+		}
+		l.members = append(l.members, rollout.Member{Name: "d", Voter: true})
+		l.fault = func(string) bool {
+			if len(l.log) == 5 {
+				l.members = l.members[:3]
+			}
+			return len(l.log) != 4
+		}
+		output, log := l.apply()
+		expect(t, output, log, "wait until d can be removed (the reason)", claims+", remove d, remove d")
+	})
 }
 
 func TestOtherClusterGetsNoToken(t *testing.T) {

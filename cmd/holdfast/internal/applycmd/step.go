@@ -38,7 +38,9 @@ func (r *run) take(step rollout.Step, later []rollout.Step) (awaited string, err
 	r.progress(step.String())
 	switch step.Action {
 	case rollout.Remove:
-		_, err = r.cli("member", "remove", step.Node, "--yes")
+		if _, err := r.cli("member", "remove", step.Node, "--yes"); err != nil { // the next plan knows the outcome
+			awaited = fmt.Sprintf("wait until %s can be removed (%v)", step.Node, err)
+		}
 	case rollout.Stop:
 		err = r.change(step, "stop")
 	default:
