@@ -119,7 +119,9 @@ class Rotation(unittest.TestCase):
             self.assertTrue(any(state.total for state in follower))
 
     def test_unusable_file_keeps_the_last_token(self) -> None:
-        current = self.connect()._config.current_auth_token
+        client = self.connect()
+        client.close()  # or its first connection reads the file while this test replaces it
+        current = client._config.current_auth_token
         for content in NEW.encode(), b"\n", b"x" * 4097, b"\xff":
             self.file.write_bytes(content)
             self.assertEqual(current(), NEW)
