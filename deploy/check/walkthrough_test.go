@@ -25,6 +25,10 @@ type walkthroughStep struct {
 	commands, output, runner string
 }
 
+func (s walkthroughStep) formsCluster() bool {
+	return strings.Contains(s.output, "3 of 3 voters reachable")
+}
+
 // readWalkthrough returns the steps of docs/running/production.md. Every code block must be one, or the
 // output of one.
 func readWalkthrough(t *testing.T) (steps []walkthroughStep) {
@@ -55,7 +59,7 @@ func TestWalkthroughIsShort(t *testing.T) {
 	lines := 0
 	for _, step := range readWalkthrough(t) {
 		lines += len(regexp.MustCompile(`(?m)^[^#\n]`).FindAllString(step.commands, -1))
-		if strings.HasPrefix(step.output, "Healthy") || strings.Contains(step.output, "\nHealthy") {
+		if step.formsCluster() {
 			break
 		}
 	}
@@ -83,6 +87,9 @@ func testWalkthrough(t *testing.T, exports string) {
 	for i, step := range steps {
 		writeFile(t, filepath.Join(dir, fmt.Sprint(i)), step.commands)
 		fmt.Fprintf(&script, "cat %[1]d >&2\n%[2]s \"$(<%[1]d)\" | tee %[1]d.out >&2\n", i, step.runner)
+		if step.formsCluster() {
+			script.WriteString("expect_healthy\n")
+		}
 		if strings.Contains(step.commands, "--renew") {
 			script.WriteString("expect_renewed_certificates\n")
 		}

@@ -91,6 +91,16 @@ as_user() {
         timeout 600 bash -aeuo pipefail -c 'if [[ -e ~/.state ]]; then source ~/.state; cd "$PWD"; fi; eval "$1"; export -p | grep "^declare -x " >~/.state' bash "$1" {power}>&-
 }
 
+# The new cluster comes to be healthy. On a busy machine, one late write marks a node's disk as slow for ten seconds.
+expect_healthy() {
+    for ((tries = 0; ; tries++)); do
+        status=$(as_user '(. cluster/admin.env; holdfast status)') || true
+        if [[ $status == 'Healthy: all 3 nodes are in sync.'* ]]; then break; fi
+        ((tries < 120)) || { echo "the cluster does not become healthy: $status" >&2; exit 1; }
+        sleep 1
+    done
+}
+
 # Every node comes to serve the certificate that is in its folder, without a signal.
 expect_renewed_certificates() {
     for n in 1 2 3; do
