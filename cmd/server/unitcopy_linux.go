@@ -75,7 +75,7 @@ func copyUnit(ctx context.Context, unit map[string]string, files []string, skipp
 			if key == "ExecStartPre" && isThisProgram(unit, program) && strings.HasPrefix(args, " check-env ") && !strings.Contains(args, ";") {
 				c.lines = append(c.lines, fmt.Sprintf("%s=%s%q%s", key, prefix, program, args))
 			} else {
-				skipped.add(key == "ExecStartPre", "this check does not run %s=%s, so the service may give another result", key, program)
+				skipped.add(key != "ExecStartPost", "this check does not run %s=%s, so the service may give another result", key, program)
 			}
 		}
 	}

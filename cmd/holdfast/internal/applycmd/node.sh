@@ -32,7 +32,7 @@ run() {
     fi
     (
         set -e
-        [ -z "${put_error:-}" ] || { echo "$put_error" >&2 && false; }
+        [ -z "${put_error:-}" ] || { echo "$put_error" >&2; false; }
         "$@"
     ) </dev/null >out 2>err
     code=$?
@@ -111,7 +111,7 @@ validate() {
     # A mistake in the new settings must not hold back a revocation.
     if [ "$1" = reload ] && is_valid "$program" "$etc/env"; then return; fi
     [ ! -e package ] || program=$work/package/usr/bin/holdfastd
-    is_valid "$program" in/env || { sed -E "s#($work/)?(staged|in)/##g" problems >&2 && false; }
+    is_valid "$program" in/env || { sed -E "s#($work/)?(staged|in)/##g" problems >&2; false; }
 }
 
 install_package() {
@@ -121,7 +121,7 @@ install_package() {
     else
         rpm --upgrade --oldpackage --replacepkgs package.rpm
     fi
-    is_package_installed || { echo "$(command -v holdfastd) hides the program of the package" >&2 && false; }
+    is_package_installed || { echo "$(command -v holdfastd) hides the program of the package" >&2; false; }
 }
 
 # copy_files DIR NAME... replaces files in /etc/holdfast, each atomically.

@@ -17,6 +17,8 @@ import (
 // revisionFile is in /etc/holdfast. It has the revision of the last run that changed the machine.
 const revisionFile = "revision"
 
+const basePathSetting = "HOLDFAST_BASE_PATH"
+
 // machine is a node's machine, as this run has it.
 type machine struct {
 	conn    connection
@@ -156,7 +158,7 @@ func (r *run) cli(args ...string) (string, error) {
 func (r *run) cliOn(config rollout.Config, node string, args ...string) (string, error) {
 	var urls []string
 	for _, peer := range config.Peers {
-		urls = append(urls, peer.URL()+path.Join("/", config.Settings["HOLDFAST_BASE_PATH"]))
+		urls = append(urls, peer.URL()+path.Join("/", config.Settings[basePathSetting]))
 	}
 	args = slices.Concat([]string{"cli"}, args, []string{"--http", strings.Join(urls, ",")})
 	for flag, setting := range map[string]string{"--tls-ca": "HOLDFAST_TLS_CA", "--tls-cert": "HOLDFAST_TLS_CERT", "--tls-key": "HOLDFAST_TLS_KEY"} {

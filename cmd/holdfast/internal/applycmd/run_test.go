@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,6 +20,7 @@ import (
 
 // lab is three running nodes whose folder has a new setting. deploy/check tests real ones.
 type lab struct {
+	mu       sync.Mutex // held during a request
 	t        *testing.T
 	dir      string
 	isolated string // a node that reaches no other
@@ -83,6 +85,8 @@ func (l *lab) apply(options ...func(*run)) (output, log string) {
 func (n *labNode) close() {}
 
 func (n *labNode) run(r request) (reply, error) {
+	n.lab.mu.Lock()
+	defer n.lab.mu.Unlock()
 	if n.lost != nil {
 		return reply{}, n.lost
 	}
@@ -100,6 +104,9 @@ func (n *labNode) run(r request) (reply, error) {
 		n.asked = true
 		if r.args[1] == "status" && (n.lab.noStatus || (n.name == n.lab.isolated && n.stopped)) {
 			return reply{code: 125, stderr: "holdfast: not authorized"}, nil
+		}
+		if strings.Contains(strings.Join(r.args, " "), "/new") != strings.Contains(n.lab.nodes["a"].files["env"], "/new") {
+			return reply{code: 125, stderr: "holdfast: not found"}, nil
 		}
 		if r.args[1] == "status" {
 			view := rollout.View{Active: "a"}
@@ -295,6 +302,37 @@ func TestNoneStartsUnlessAllCan(t *testing.T) {
 	l.fault = func(entry string) bool { return entry != "install_files c" }
 	output, log := l.apply()
 	expect(t, output, log, "ERROR start a: c must start too: the reason", claims+", install_files b, install_files c")
+}
+
+// A node that stays down is one whose locks the others serve without.
+func TestAllStartAlthoughOneIsLost(t *testing.T) {
+	l := newLab(t)
+	for _, n := range l.nodes {
+		n.stopped = true
+	}
+	l.fault = func(entry string) bool {
+		if entry == "install_files a" {
+			l.nodes["b"].lost = os.ErrClosed
+		}
+		return true
+	}
+	output, log := l.apply()
+	if l.nodes["a"].stopped || l.nodes["c"].stopped || !strings.Contains(output, "b has not started: file already closed\nStop the other nodes") {
+		t.Errorf("%s\n%s", output, log)
+	}
+}
+
+func TestStoppedNodeStartsWithANewBasePath(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t)
+		for _, name := range labNames {
+			l.write(name+"/env", l.nodes[name].files["env"]+"HOLDFAST_BASE_PATH=/new\n")
+		}
+		l.nodes["c"].stopped = true
+		if output, log := l.apply(); !strings.HasPrefix(log, claims+", install_files c, restart c") {
+			t.Errorf("%s\n%s", output, log)
+		}
+	})
 }
 
 // A request for a removal is lost if the active node changes.

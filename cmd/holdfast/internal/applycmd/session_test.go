@@ -63,3 +63,14 @@ func TestRequestsStayText(t *testing.T) {
 		t.Error("a request that was cut short has run")
 	}
 }
+
+// On a full disk, the message about it cannot be written either.
+func TestNoActionRunsOnTruncatedFiles(t *testing.T) {
+	dir := t.TempDir()
+	script := strings.NewReplacer("/var/lib/", dir+"/", "/run/", dir+"/").Replace(nodeScript)
+	const request = `ln -s /dev/full "$work/in/env"; ln -s /dev/full "$work/err"; encode() { :; }
+		put "$(printf env | base64)" "$(echo content | base64)"; run "$(printf true | base64)"`
+	if out, err := exec.Command("sh", "-c", script+request).Output(); string(out) != "holdfast-apply 1 : :\n" {
+		t.Errorf("%q, %v", out, err)
+	}
+}

@@ -2,11 +2,13 @@ package applycmd
 
 import (
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"holdfast/cmd/holdfast/internal/clusterdir"
@@ -36,29 +38,54 @@ func (r *run) take(step rollout.Step, later []rollout.Step) (awaited string, err
 		return awaited, nil
 	}
 	r.progress(step.String())
-	switch step.Action {
-	case rollout.Remove:
+	switch {
+	case step.Action == rollout.Remove:
 		if _, err := r.cli("member", "remove", step.Node, "--yes"); err != nil { // the next plan knows the outcome
 			awaited = fmt.Sprintf("wait until %s can be removed (%v)", step.Node, err)
 		}
-	case rollout.Stop:
+	case step.Action == rollout.Stop:
 		err = r.change(step, "stop")
+	case step.StartsTogether:
+		err = r.startTogether(step, later)
 	default:
-		awaited, err = r.install(step, later)
+		awaited, err = r.install(step)
 	}
 	r.done[identify(step)] = awaited == ""
 	return awaited, err
 }
 
-// install installs the files of a step, and makes the node read them.
-func (r *run) install(step rollout.Step, later []rollout.Step) (awaited string, err error) {
-	for _, other := range later {
-		if step.InstallsFirst && other.InstallsFirst {
-			if err := r.installFiles(other); err != nil {
-				return "", fmt.Errorf("%s must start too: %w", other.Node, err)
-			}
+// startTogether starts the node of a step and those of the later steps that must start with it, once all
+// have their files. The starts run at once, so that neither a failure nor an interruption leaves one out.
+func (r *run) startTogether(step rollout.Step, later []rollout.Step) error {
+	steps := slices.DeleteFunc(slices.Clone(later), func(other rollout.Step) bool { return !other.StartsTogether })
+	for _, other := range steps {
+		r.progress(other.String())
+		if err := r.installFiles(other); err != nil {
+			return fmt.Errorf("%s must start too: %w", other.Node, err)
 		}
 	}
+	if err := r.installFiles(step); err != nil {
+		return err
+	}
+	steps = append(steps, step)
+	errs := make([]error, len(steps))
+	var wg sync.WaitGroup
+	for i, start := range steps {
+		wg.Go(func() {
+			if _, err := r.machines[start.Node].do(nil, "restart"); err != nil {
+				errs[i] = fmt.Errorf("%s has not started: %w", start.Node, err)
+			}
+		})
+	}
+	wg.Wait()
+	if err := errors.Join(errs...); err != nil {
+		return fmt.Errorf("%w\nStop the other nodes unless you can start it at once: they will serve without its locks", err)
+	}
+	return nil
+}
+
+// install installs the files of a step, and makes the node read them.
+func (r *run) install(step rollout.Step) (awaited string, err error) {
 	if err := r.installFiles(step); err != nil {
 		return "", err
 	}
@@ -66,14 +93,13 @@ func (r *run) install(step rollout.Step, later []rollout.Step) (awaited string, 
 		return awaited, nil
 	}
 	if step.MustReachActive {
-		if _, err := r.cliOn(step.Config, step.Node, "status"); err != nil {
+		// The running nodes keep their path until they restart.
+		config := step.Config.With(basePathSetting, r.state.Machines[r.informant].Config.Settings[basePathSetting])
+		if _, err := r.cliOn(config, step.Node, "status"); err != nil {
 			return fmt.Sprintf("wait until the machine of %s reaches the active node (%v)", step.Node, err), nil
 		}
 	}
-	if err = r.change(step, serviceAction(step)); err != nil && step.InstallsFirst {
-		err = fmt.Errorf("%w\nStop the other nodes unless you can start this one at once: they will serve without its locks", err)
-	}
-	return "", err
+	return "", r.change(step, serviceAction(step))
 }
 
 // serviceAction returns the action of node.sh that makes the node read the files of a step.

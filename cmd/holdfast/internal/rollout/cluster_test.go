@@ -143,7 +143,7 @@ func (c *cluster) usePriorityMode() {
 
 func (c *cluster) forget() { c.Folder.Formed, c.Folder.Revisions, c.View = false, nil, nil }
 
-// summary has one phrase for each step. "?" marks consent, ">" MustReachActive, "&" InstallsFirst,
+// summary has one phrase for each step. "?" marks consent, ">" MustReachActive, "&" StartsTogether,
 // "+" the package, "@" a held cluster version, and brackets a list that is not the folder's.
 func (c *cluster) summary(plan Plan) string {
 	var phrases []string
@@ -155,7 +155,7 @@ func (c *cluster) summary(plan Plan) string {
 		if step.MustReachActive {
 			phrase += ">"
 		}
-		if step.InstallsFirst {
+		if step.StartsTogether {
 			phrase += "&"
 		}
 		if step.Package {

@@ -186,7 +186,7 @@ func (p *planner) install(action Action, want Config) {
 	step.NeedsConsent = m.Running && p.formed
 	if action == Start && p.formed && !p.IsRaft() {
 		step.MustReachActive = p.View != nil || m.isBlank()
-		step.InstallsFirst = !step.MustReachActive
+		step.StartsTogether = !step.MustReachActive
 	}
 	details := describeFiles(m.Config, want, step.Files)
 	if step.Package {

@@ -34,8 +34,8 @@ type Step struct {
 	NeedsConsent bool // member can-stop must agree before the process ends
 
 	// In priority mode, a node that starts and reaches no other one serves alone. So its machine must
-	// reach the active node first. If there is none, all nodes get their files before any starts.
-	MustReachActive, InstallsFirst bool
+	// reach the active node first. If there is none, all nodes get their files, and then start together.
+	MustReachActive, StartsTogether bool
 }
 
 func (s Step) String() string {

@@ -18,3 +18,9 @@ succeeds 'holdfast setup cluster --remove n4; holdfast apply cluster'
 printed '^Healthy: all 3 nodes'
 as_root n4 '! systemctl -q is-active holdfastd' || fail "n4 is running"
 stop_canary
+# After all nodes were down, they start together, and keep their locks.
+succeeds 'holdfast acquire kept --lease 10m --try >kept.token'
+for node in n3 n2 n1; do as_root "$node" 'systemctl stop holdfastd'; done
+succeeds 'holdfast apply cluster'
+printed '^Healthy: all 3 nodes'
+succeeds 'holdfast release kept "$(<kept.token)"'

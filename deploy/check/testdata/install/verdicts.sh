@@ -93,7 +93,7 @@ check 1 'stop the service first'
 compare 2 HOLDFAST_MAX_KEYS HOLDFAST_MAX_KEYS=abc ExecStartPost=/bin/true
 fetch='/usr/bin/install -o holdfast /etc/holdfast/token /run/fetched'
 printf '[Service]\nType=oneshot\nExecStart=%s\n' "$fetch" >/etc/systemd/system/fetch.service
-for directives in "ExecStartPre=+$fetch" '[Unit]\nRequires=fetch.service\nAfter=fetch.service'; do
+for directives in "ExecStartPre=+$fetch" "ExecCondition=+$fetch" '[Unit]\nRequires=fetch.service\nAfter=fetch.service'; do
     compare 1 'cannot check' HOLDFAST_AUTH_TOKEN_FILE=/run/fetched "$directives" 0
     compare 0 'does not' HOLDFAST_AUTH_TOKEN_FILE=/run/fetched "$directives"
     rm -f /run/fetched
