@@ -32,10 +32,11 @@ func newRoutedPair(t *testing.T, n0Dials bool, route string) *routedPair {
 	p.route.Store(route)
 	if n0Dials {
 		p.n1 = network.startNode(t, 1, 2, withoutDialing)
-		time.Sleep(maxRedial)
 	} else {
 		p.n1 = network.startNode(t, 1, 2)
 	}
+	// n0's backoff ends, and it repeats a check of the address that came before n1 had registered the link.
+	time.Sleep(maxRedial)
 	synctest.Wait()
 	if c := p.n0.transport.findLink(func(*conn) bool { return true }); c == nil || c.dialled != n0Dials {
 		t.Fatal("the wrong node has dialed")
