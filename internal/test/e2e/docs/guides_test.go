@@ -22,11 +22,9 @@ var guideScenarios = map[string]func(*testing.T, *reader){
 	"ci-pipeline.md":     followCIPipeline,
 	"cron.md":            followCron,
 	"fencing.md":         followFencing,
-	"gpu-pool.md":        followGPUPool,
 	"leader-election.md": followLeaderElection,
-	"readers-writer.md":  followReadersAndWriter,
 	"service.md":         followService,
-	"shared-devices.md":  followSharedDevices,
+	"sharing.md":         followSharing,
 	"spring.md":          followSpring,
 }
 
@@ -163,7 +161,22 @@ func followLeaderElection(t *testing.T, r *reader) {
 	r.start("holdfast acquire --try --lease=30s scheduler").expectExit(0)
 }
 
-func followGPUPool(_ *testing.T, r *reader) {
+// followSharing gives each section of the guide a cluster of its own.
+func followSharing(t *testing.T, guide *reader) {
+	for name, follow := range map[string]func(*reader){
+		"semaphores": followGPUPool,
+		"devices":    followSharedDevices,
+		"readers":    followReadersAndWriter,
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newReader(t, filepath.Join(guidesDir, "sharing.md"))
+			r.used = guide.used
+			follow(r)
+		})
+	}
+}
+
+func followGPUPool(r *reader) {
 	r.startCluster("--scope lock,read --prefix jobs/")
 	r.installJobs("python")
 	var jobs []*terminal
@@ -191,7 +204,7 @@ func followGPUPool(_ *testing.T, r *reader) {
 func TestGPUGuideWithWeights(t *testing.T) {
 	t.Parallel()
 	harness.Slow(t)
-	r := newReader(t, filepath.Join(guidesDir, "gpu-pool.md"))
+	r := newReader(t, filepath.Join(guidesDir, "sharing.md"))
 	r.startCluster("--scope lock,read --prefix jobs/", "HOLDFAST_NATIVE_STANDBY=forward", "HOLDFAST_HTTP_STANDBY=forward",
 		"HOLDFAST_OWNER_ONLY=true", "HOLDFAST_MAX_HOLDERS=6", "HOLDFAST_MAX_WAITERS=4")
 	r.installJobs("python")
@@ -212,7 +225,7 @@ func TestGPUGuideWithWeights(t *testing.T) {
 	r.start(job(9)).expect("--weight: 9 is more than slots").expectExit(125)
 }
 
-func followSharedDevices(_ *testing.T, r *reader) {
+func followSharedDevices(r *reader) {
 	r.startCluster("--scope lock,read --prefix devices/", "HOLDFAST_MAX_LEASE=1h")
 	r.writeFile("make", "#!/bin/sh\necho working $2\nexec cat\n")
 	job := r.block("--or-key")
@@ -229,10 +242,10 @@ func followSharedDevices(_ *testing.T, r *reader) {
 	r.start("for n in 1 2 3; do holdfast acquire devices/$n --lease=30s --try; done").expectExit(0)
 }
 
-func followReadersAndWriter(_ *testing.T, r *reader) {
+func followReadersAndWriter(r *reader) {
 	r.startCluster("--scope lock,read --prefix jobs/")
 	r.installJobs("report.sh", "rebuild.sh")
-	read, show := r.block("./report.sh"), r.block("holdfast show")
+	read, show := r.block("./report.sh"), "holdfast show jobs/dataset"
 	first, second := r.start(read).expect("^working"), r.start(read).expect("^working")
 	writer := r.startWaiter(r.block("./rebuild.sh"), 1)
 	third, fourth := r.startWaiter(read, 2), r.startWaiter(read, 3)

@@ -42,7 +42,7 @@ func TestGoSamplesCompile(t *testing.T) {
 	sources := []string{sampleSupport}
 	for _, page := range testedPages(t) {
 		for _, b := range codeBlocks(t, page) {
-			if b.language == "go" && page != serviceGuide { // that one quotes examples/service
+			if b.language == "go" {
 				sources = append(sources, sampleSource(page, b))
 			}
 		}

@@ -28,24 +28,17 @@ const (
 )
 
 // The examples have tests of their own.
-func TestPagesQuoteTheExamples(t *testing.T) {
-	indentationAndDocComments := regexp.MustCompile(`(?ms)^[ \t]*(/\*\*.*?\*/\n)?`)
-	for page, files := range map[string][]string{
-		serviceGuide: {
-			"service/go/billing.go", "service/python/billing.py", "service/node/billing.mjs", "service/java/src/main/java/example/Billing.java",
-			"service/python/fastapi_app.py", "service/python/django_app.py",
-		},
-		repoRoot + "/docs/reference/testing.md": {"testing/python/conftest.py", "testing/node/setup.mjs"},
-	} {
-		blocks := slices.DeleteFunc(codeBlocks(t, page), func(b codeBlock) bool { return b.language == "sh" || b.language == "ini" })
-		if len(blocks) != len(files) {
-			t.Fatalf("%s has %d samples, want %d", page, len(blocks), len(files))
-		}
-		for i, b := range blocks {
-			source := indentationAndDocComments.ReplaceAllString(readFile(t, repoRoot+"/examples/"+files[i]), "")
-			if !strings.Contains(source, indentationAndDocComments.ReplaceAllString(b.text, "")) {
-				t.Errorf("%s: the block at line %d is not in %s", page, b.line, files[i])
-			}
+func TestServiceGuideQuotesTheExamples(t *testing.T) {
+	indentation := regexp.MustCompile(`(?m)^[ \t]*`)
+	files := []string{"billing.py", "fastapi_app.py", "django_app.py"}
+	blocks := slices.DeleteFunc(codeBlocks(t, serviceGuide), func(b codeBlock) bool { return b.language == "sh" })
+	if len(blocks) != len(files) {
+		t.Fatalf("the guide has %d samples, want %d", len(blocks), len(files))
+	}
+	for i, b := range blocks {
+		source := indentation.ReplaceAllString(readFile(t, serviceDir+"python/"+files[i]), "")
+		if !strings.Contains(source, indentation.ReplaceAllString(b.text, "")) {
+			t.Errorf("the block at line %d is not in %s", b.line, files[i])
 		}
 	}
 }
@@ -54,7 +47,7 @@ func TestPagesQuoteTheExamples(t *testing.T) {
 func followService(t *testing.T, r *reader) {
 	harness.Need(t, "python3", "node", "curl")
 	for _, b := range r.blocks {
-		r.used[b.line] = b.language != "sh" // TestPagesQuoteTheExamples
+		r.used[b.line] = b.language != "sh" // TestServiceGuideQuotesTheExamples
 	}
 	java := harness.JavaCommand(t, "example.Main", serviceDir+"java/src/main/java/example/Billing.java", serviceDir+"java/src/main/java/example/Main.java")
 	cd := enterRepository(t, r, "service/ledger")

@@ -19,7 +19,6 @@ func followSpring(t *testing.T, r *reader) {
 		r.block("acquireAll"):         tests + "Transfers.java",
 		r.block("@SpringBootTest"):    "example/src/test/java/example/ReportJobTest.java",
 
-		reference.block("class Scheduler"):  tests + "Scheduler.java",
 		reference.block("spring.lifecycle"): tests + "LeaderSampleTest.java",
 
 		r.block("holdfast.addresses", "locks-1:7620,locks-2:7620,locks-3:7620", ""): tests + "TransactionTest.java",

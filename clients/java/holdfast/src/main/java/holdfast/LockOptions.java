@@ -62,7 +62,8 @@ public final class LockOptions {
 
     /**
      * Limits automatic extension; the lock is then lost and released. The default is 24 hours, and no limit for a leader. Use
-     * {@code ChronoUnit.FOREVER.getDuration()} for no limit.
+     * {@code ChronoUnit.FOREVER.getDuration()} for no limit. The last extension can reach a whole lease beyond it, so if the holder
+     * dies before that release, the next one may wait that much longer.
      */
     public LockOptions maxHold(Duration maxHold) {
         return with(s -> s.maxHold = Checks.positive("maxHold", maxHold));

@@ -16,6 +16,8 @@ import org.springframework.core.env.MapPropertySource;
  * {@code holdfast.addresses}, or the context fails to start.
  *
  * <p>In a test slice such as {@code @DataJpaTest}, it also adds the starter's client, its adapters and {@code @HoldfastLock}.
+ * A test's own transaction does not count as a caller's. Stub a {@code @MockitoSpyBean} through
+ * {@code AopTestUtils.getUltimateTargetObject}, or the stubbing takes its lock.
  */
 @ImportAutoConfiguration // the starter lists the classes, in a file under META-INF/spring with this class's name
 public final class HoldfastTestConfiguration {

@@ -11,7 +11,10 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
 
-/** A real {@code holdfastd}, in memory and on free ports, that runs until {@link #close} or the end of this JVM. It is thread-safe. */
+/**
+ * A real {@code holdfastd}, in memory and on free ports, that runs until {@link #close} or the end of this JVM. It is thread-safe.
+ * The program of {@code holdfast-server} is unpacked into {@code java.io.tmpdir}, or into the working directory if it cannot run there.
+ */
 public final class TestServer implements AutoCloseable {
     private static final String ADVICE = "Add the test dependency " + PackagedServer.ARTIFACT + " (docs/running/install.md). "
         + "Or put holdfastd 0.2.3 or later in PATH, as `make install` does, or set HOLDFASTD to its path";

@@ -23,6 +23,14 @@ import org.springframework.core.env.ConfigurableEnvironment;
 /**
  * Provides the client, unless the application has its own, and its metrics if Micrometer is present.
  *
+ * <p>The application does not start with an invalid or unknown property, or with no addresses and an empty {@code HOLDFAST_ADDRS}.
+ * With a {@code Holdfast} bean of your own, only {@code holdfast.key-prefix} applies, and a warning names the other properties that are
+ * set. Pass that prefix yourself to a provider or registry of your own: instances with different prefixes do not exclude each other.
+ *
+ * <p>An SSL bundle must not have {@code options}. With {@code reload-on-update}, a renewal applies to the next connection, unless its
+ * key and certificate do not match. The health indicator reports {@link Holdfast#status} and never blocks; it notices a single node
+ * that freezes after about 8 s. The properties have reflection hints, but native images are untried.
+ *
  * <h2>Shutdown</h2>
  *
  * <p>Spring destroys beans in the reverse order of their creation. The client takes part in three steps:
@@ -44,7 +52,7 @@ import org.springframework.core.env.ConfigurableEnvironment;
  *
  * <p>The periods {@code spring.task.execution.shutdown.await-termination-period} and
  * {@code spring.task.scheduling.shutdown.await-termination-period} are added to that minute. <b>If an executor of your own waits longer,
- * set one of them too.</b>
+ * set one of them too.</b> Spring does not wait for a plain {@code ExecutorService} bean, so its tasks can outlast their locks.
  *
  * <p>A {@code Holdfast} bean of your own closes last too, even after the beans that it depends on. If it needs one of them to reach the
  * nodes, such as a tunnel, set {@code destroyMethod = ""}, close it from a bean that depends on it, and make your executors depend on

@@ -10,6 +10,7 @@ import org.slf4j.LoggerFactory;
 import org.springframework.context.SmartLifecycle;
 import org.springframework.stereotype.Component;
 
+/** Leads from a {@link SmartLifecycle}, so that it stops before the beans that it uses. {@code Jobs} stands for your work. */
 @Component
 class Scheduler implements SmartLifecycle {
     private static final Logger LOG = LoggerFactory.getLogger(Scheduler.class);

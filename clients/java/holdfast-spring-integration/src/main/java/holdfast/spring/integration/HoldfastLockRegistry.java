@@ -9,7 +9,8 @@ import org.springframework.integration.support.locks.ExpirableLockRegistry;
 
 /**
  * A Spring Integration lock registry whose locks are {@link FencedLock}s. With Spring Integration 7, declare the bean as
- * {@code LockRegistry<Lock>}; its {@code DistributedLock} is not offered.
+ * {@code LockRegistry<Lock>}; its {@code DistributedLock} is not offered. A {@code LockRegistry<DistributedLock>} is injected too, but
+ * its {@code obtain} then fails with {@code ClassCastException}.
  *
  * <pre>
  * &#64;Bean
