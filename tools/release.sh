@@ -30,7 +30,7 @@ trap 'rm -rf "$stage"' EXIT
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct 2>/dev/null || echo 315532800)
 export SOURCE_DATE_EPOCH
 
-# programs DIR builds for $GOOS and $GOARCH. docs/running/install.md repeats the settings, so that users get the same bytes.
+# programs DIR builds for $GOOS and $GOARCH. docs/internals/releasing.md repeats the settings, so that users get the same bytes.
 programs() {
     local build=(env GOFLAGS=-trimpath GOWORK=off GOEXPERIMENT= GOAMD64=v1 CGO_ENABLED=0
         go build -buildvcs=false -ldflags "-s -w -X main.version=$version")

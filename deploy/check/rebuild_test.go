@@ -10,12 +10,12 @@ import (
 	"testing"
 )
 
-// rebuildBlock returns the commands with which docs/running/install.md rebuilds a release.
+// rebuildBlock returns the commands with which docs/internals/releasing.md rebuilds a release.
 func rebuildBlock(t *testing.T) string {
 	t.Helper()
-	block := regexp.MustCompile("(?ms)^rebuilt=.*?^```").Find(readFile(t, repoRoot+"/docs/running/install.md"))
+	block := regexp.MustCompile("(?ms)^rebuilt=.*?^```").Find(readFile(t, repoRoot+"/docs/internals/releasing.md"))
 	if block == nil {
-		t.Fatal("install.md has no block that begins with rebuilt=")
+		t.Fatal("releasing.md has no block that begins with rebuilt=")
 	}
 	return strings.TrimSuffix(string(block), "```")
 }
@@ -26,7 +26,7 @@ func TestRebuildHasTheSettingsOfTheRelease(t *testing.T) {
 	settings := regexp.MustCompile(`GOFLAGS=\S*( \w+=\S*)*`)
 	released := settings.Find(readFile(t, repoRoot+"/tools/release.sh"))
 	if rebuilt := settings.FindString(rebuildBlock(t)); released == nil || rebuilt != string(released) {
-		t.Errorf("release.sh has %q, and install.md has %q", released, rebuilt)
+		t.Errorf("release.sh has %q, and releasing.md has %q", released, rebuilt)
 	}
 }
 

@@ -50,7 +50,8 @@ func (n *Node) watchClocksLocked(now locks.Time) {
 }
 
 // recordPeerSkewLocked records a peer's clock skew and warns if it is large. If the system clock
-// agrees with the peer, this node's clock is the wrong one, and is corrected.
+// agrees with the peer, this node's clock is the wrong one, and is corrected. A step that no peer
+// confirms is not adopted, because it could push the fencing tokens into the future.
 func (n *Node) recordPeerSkewLocked(now locks.Time, a replica.PeerClock) {
 	w := &n.clockWatch
 	w.peerSkew[a.Peer] = a.Skew

@@ -25,7 +25,8 @@ const (
 //
 // It converts in two stages. Monotonic time plus the forward steps, such as sleeps, is history time,
 // which never falls and has room for what peers recorded during a sleep. History time plus the
-// backward steps is wall time.
+// backward steps is wall time. So a hold includes the time for which the machine slept. The steps are
+// not stored: after a restart, a record from before a sleep can be dated too late by its length.
 type displayClock struct {
 	// Immutable after construction.
 	zero    time.Time

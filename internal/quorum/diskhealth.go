@@ -16,7 +16,8 @@ const (
 )
 
 // diskHealth judges this node's disk by the duration of its writes. A node with a slow disk keeps
-// voting, but leaves the leadership to others if it can.
+// voting, but leaves the leadership to others if it can. Requests wait for the leader's own disk only
+// after an election, during a membership change, or when it is 8 MiB behind.
 type diskHealth struct {
 	lastWriteAt     replica.Time // when the last write completed
 	lastSlowWriteAt replica.Time // the last moment at which a write was overdue; 0 if none ever was

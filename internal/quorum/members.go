@@ -92,7 +92,9 @@ func (e *Engine) applyMembership(entry *pb.Entry) {
 	change := new(pb.ConfChange)
 	must(proto.Unmarshal(entry.Data, change))
 	e.raft.ApplyConfChange(change)
-	e.disk.dirty = true // store the commit index: a restart must not turn a voter back into a learner
+	// Store the commit index: a restart must not turn a voter back into a learner. That takes up to two
+	// fsyncs. After an earlier restart, a leader must first be elected without the new voter.
+	e.disk.dirty = true
 	m := member{id: change.GetNodeId(), voter: change.GetType() == pb.ConfChangeAddNode, name: string(change.Context)}
 	e.members = slices.DeleteFunc(e.members, func(old member) bool { return old.id == m.id })
 	if change.GetType() != pb.ConfChangeRemoveNode {

@@ -11,7 +11,7 @@ import (
 // In Raft mode the log keeps tokens unique, and ranks are local: a rolling restart can delete an entry
 // anywhere in the list. A rank that a peer sends is translated through its name. Two nodes must only
 // agree which of them comes first, because that decides a failback, a tied election and which of two
-// links they keep.
+// links they keep. During that restart, two nodes can have the same rank.
 
 // orderConflict returns why the sender of a Hello and this node cannot work with their two lists, or "".
 // Each list must contain the sender.

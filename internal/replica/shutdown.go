@@ -63,6 +63,8 @@ func (m *Machine) shouldWaitForStandby() bool {
 }
 
 // isRuledOut reports whether a peer has shown, since the stop request, that it cannot take over.
+// A refused dial shows that only at an address that has worked, so a peer that has been down since
+// this node started delays the shutdown by the failure timeout.
 func (m *Machine) isRuledOut(r Rank) bool {
 	p := &m.peers[r]
 	if p.link != 0 {

@@ -100,6 +100,7 @@ func (s *Server) admitClient(c *trackedConn, client netip.Addr) node.Limit {
 
 // isForExistingClaim reports whether r extends, releases or cancels. Connection limits spare such a
 // request if it is relayed: its client has a connection already, and it neither waits nor adds a claim.
+// Otherwise the waiters at one address could keep a holder there from extending its lock.
 func isForExistingClaim(r *http.Request) bool {
 	return r.URL.Path == extendPath || r.URL.Path == releasePath || r.URL.Path == cancelPath
 }

@@ -8,7 +8,8 @@ import (
 
 // firstToExpire returns the certificate that expires first in the chains that the node uses: the one
 // to a CA in peerCAs, or else of the system, and the one to a CA in clientCAs if there is one. sent
-// is the node's certificate, followed by any intermediates.
+// is the node's certificate, followed by any intermediates. The unused CAs of a bundle do not count,
+// nor does a root that is in none of these lists.
 func firstToExpire(sent, peerCAs, clientCAs []*x509.Certificate) *x509.Certificate {
 	if peerCAs == nil {
 		peerCAs = systemRootsOf(sent)

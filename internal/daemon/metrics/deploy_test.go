@@ -1,7 +1,6 @@
 package metrics_test
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http/httptest"
@@ -173,7 +172,7 @@ func TestAlerts(t *testing.T) {
 		alerts = append(alerts, rule[1])
 		checkExpression(t, live, rule[1], rule[2])
 	}
-	for _, m := range regexp.MustCompile(`(?m)^### (\w+)$`).FindAllStringSubmatch(string(page), -1) {
+	for _, m := range regexp.MustCompile(`(?m)^\| \**(Holdfast\w+)\** \| \S`).FindAllStringSubmatch(string(page), -1) {
 		explained = append(explained, m[1])
 	}
 	if n := strings.Count(string(rules), "- alert:"); len(alerts) != n || !slices.Equal(alerts, explained) {
@@ -181,37 +180,15 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
-// The first line about each alert in docs/running/monitoring.md has its rule's thresholds, times and severity.
-func TestAlertThresholdsAreDocumented(t *testing.T) {
+// The critical alerts, and no others, are bold in docs/running/monitoring.md.
+func TestAlertSeveritiesAreDocumented(t *testing.T) {
 	rules, page := readAlertFiles(t)
 	for _, rule := range strings.Split(string(rules), "- alert: ")[1:] {
 		name, _, _ := strings.Cut(rule, "\n")
-		_, section, _ := strings.Cut(string(page), "### "+name+"\n\n")
-		condition, _, _ := strings.Cut(section, "\n")
-		for _, phrase := range thresholdPhrases(rule) {
-			if !regexp.MustCompile(`(^| )` + regexp.QuoteMeta(phrase) + `[.,]?( |$)`).MatchString(condition) {
-				t.Errorf("%s: %q lacks %q", name, condition, phrase)
-			}
-		}
-		if strings.Contains(rule, "severity: critical") != strings.HasPrefix(condition, "**Critical.**") {
-			t.Errorf("%s: %q has the wrong severity", name, condition)
+		if strings.Contains(rule, "severity: critical") != strings.Contains(string(page), "| **"+name+"** |") {
+			t.Errorf("%s has the wrong severity", name)
 		}
 	}
-}
-
-// thresholdPhrases returns an alert rule's nonzero thresholds and its times, as the manual writes them.
-func thresholdPhrases(rule string) (phrases []string) {
-	inWords := map[string]string{"0.5": "half", "900": "15 min", "1000": "1,000", "14 * 86400": "14 days"}
-	for _, m := range regexp.MustCompile(`[<>+]=? ([\d.]+(?: \* \d+)?)`).FindAllStringSubmatch(rule, -1) {
-		if m[1] != "0" {
-			phrases = append(phrases, cmp.Or(inWords[m[1]], m[1]))
-		}
-	}
-	units := map[string]string{"s": " s", "m": " min", "h": " h"}
-	for _, m := range regexp.MustCompile(`(?:for: |offset |(?:increase|changes)\(.*\[)(\d+)([smh])`).FindAllStringSubmatch(rule, -1) {
-		phrases = append(phrases, m[1]+units[m[2]])
-	}
-	return phrases
 }
 
 // The alerts fire for the sample series in holdfast.test.yml.

@@ -195,8 +195,8 @@ func TestRefusals(t *testing.T) {
 
 		{three, func(c *cluster) { c.wipe("b c"); c.View = nil }, "the machines of b, c have lost their locks"},
 		{three, func(c *cluster) { c.wipe("b c"); c.forget() }, "the machines of b, c have lost their locks"},
-		{four, func(c *cluster) { c.wipe("a b"); c.View = nil }, "raft.md#recover"},
-		{three, func(c *cluster) { c.wipe(three); c.View = nil }, "raft.md#recover"},
+		{four, func(c *cluster) { c.wipe("a b"); c.View = nil }, "cluster.md#recover"},
+		{three, func(c *cluster) { c.wipe(three); c.View = nil }, "cluster.md#recover"},
 		{three, func(c *cluster) { c.usePriorityMode(); c.wipe(three); c.View = nil }, "have lost their locks"},
 
 		{three, func(c *cluster) { c.list("a c d"); c.kill("b") }, "--add b=HOST, and order HOLDFAST_PEERS as a, b, c"},

@@ -42,7 +42,7 @@ func (s *State) checkMachine(m Machine, want Config) error {
 	case m.isBlank():
 		return nil
 	case have.Settings != nil && len(have.Peers) == 0 && (m.Running || m.HasJournal):
-		return errors.New("the machine runs a single node, or has its locks; to keep them see docs/running/raft.md#turn-a-single-node-into-a-cluster, " +
+		return errors.New("the machine runs a single node, or has its locks; to keep them see docs/running/cluster.md#turn-a-single-node-into-a-cluster, " +
 			"and to discard them docs/running/install.md#delete-a-leftover-journal")
 	case !s.Folder.Owns(m) && len(have.Secrets()) == 0:
 		return fmt.Errorf("the machine has locks, but no cluster secret; if they are this node's, copy %s from its folder to /etc/holdfast", SecretFile)
@@ -53,7 +53,7 @@ func (s *State) checkMachine(m Machine, want Config) error {
 	case have.Name() != want.Name():
 		return fmt.Errorf("the machine is the node %s, or has its data", have.Name())
 	case have.Mode() != want.Mode():
-		return fmt.Errorf("a change from %s mode to %s mode cannot roll; see docs/running/raft.md#switch-modes", have.Mode(), want.Mode())
+		return fmt.Errorf("a change from %s mode to %s mode cannot roll; see docs/running/cluster.md#switch-modes", have.Mode(), want.Mode())
 	case have.DataDir() != want.DataDir():
 		return fmt.Errorf("its locks are in %s, not in %s; to move them, see docs/running/install.md#use-another-data-directory", have.DataDir(), want.DataDir())
 	case m.HasLog && !m.Running && s.View != nil && !s.isMember(want.Name()):
@@ -143,7 +143,7 @@ func (s *State) checkBlankMachines() error {
 	}
 	if len(blank) == len(members) || (s.IsRaft() && 2*len(blank) >= len(members)) {
 		return fmt.Errorf("the machines of %s have lost their locks, and the others cannot serve without them. "+
-			"Clients may still hold those locks; see docs/running/raft.md#recover", joinNames(blank))
+			"Clients may still hold those locks; see docs/running/cluster.md#recover", joinNames(blank))
 	}
 	return nil
 }

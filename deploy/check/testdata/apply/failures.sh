@@ -94,7 +94,7 @@ stop_canary
 # Lost disks, and the recovery.
 for n in 2 3 1; do
     as_root "n$n" 'systemctl stop holdfastd; rm -r /var/lib/holdfast'
-    if ((n != 2)); then fails "$apply" 'have lost their locks.*raft.md#recover'; fi
+    if ((n != 2)); then fails "$apply" 'have lost their locks.*cluster.md#recover'; fi
 done
 succeeds "rm cluster/revisions; $apply --take-over"
 expect_settled 3 "$NEW"

@@ -138,7 +138,7 @@ block cluster HOLDFAST_PEERS= | sed 's/10.0.0.1:/127.0.0.1:/; s/10.0.0.2:762/127
 follow cluster 'systemctl enable'
 [[ $(acquire job) == 401 ]]
 follow install 'systemctl stop'
-block raft HOLDFAST_CLUSTER_MODE=raft >>"$env"
+block cluster HOLDFAST_CLUSTER_MODE=raft >>"$env"
 for node in n2:763 n3:764; do
     install -d -o holdfast "/var/opt/${node%:*}"
     systemd-run --uid holdfast --unit "${node%:*}" holdfastd --config "$env" --node "${node%:*}" \

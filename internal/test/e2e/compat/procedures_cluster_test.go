@@ -14,7 +14,7 @@ import (
 	"holdfast/internal/test/harness"
 )
 
-// These tests follow docs/running/cluster.md and raft.md. TestInstall in deploy/check runs the commands
+// These tests follow docs/running/cluster.md. TestInstall in deploy/check runs the commands
 // that set up the service, and package cluster causes the faults of "Recover" that need a running node.
 
 func forEachMode(t *testing.T, test func(t *testing.T, settings []string)) {
@@ -54,7 +54,7 @@ func TestProcedureEverydayOperations(t *testing.T) {
 		n1.startService()
 		s.expectLocksKept()
 
-		p := readProcedure(t, "cluster.md", "**Switch over.**", "\n**")
+		p := readProcedure(t, "cluster.md", "**Switch over.**", "")
 		n2.run(p.code("handoff n2") + " --yes")
 		n2.runUntil(p.code("holdfast status"), `(?is)n2 is active.*failback`)
 		n1.awaitOK("/standby")
@@ -69,7 +69,7 @@ func TestProcedureAddAndRemoveANode(t *testing.T) {
 	t.Parallel()
 	for name, order := range map[string]func([]*machine){"active first": func([]*machine) {}, "active last": slices.Reverse[[]*machine]} {
 		runParallel(t, name, func(t *testing.T) {
-			readProcedure(t, "cluster.md", "**Add a node.**", "").says(
+			readProcedure(t, "cluster.md", "### Members in priority mode", "").says(
 				"append it to `HOLDFAST_PEERS`, restart the existing nodes one at a time, then start it",
 				"To remove the last node of the list, reverse these steps")
 			s := newSite(t, 3, currentVersion)
@@ -93,7 +93,7 @@ func TestProcedureAddAndRemoveANode(t *testing.T) {
 func TestProcedureTurnASingleNodeIntoACluster(t *testing.T) {
 	harness.FullTier(t)
 	t.Parallel()
-	p := readProcedure(t, "raft.md", "## Turn a single node into a cluster", "")
+	p := readProcedure(t, "cluster.md", "## Turn a single node into a cluster", "")
 	p.says("1. If you have turned the node's [journal]", "off, stop the clients first")
 	s := newSite(t, 1, currentVersion)
 	existing := s.machines[0]
@@ -132,7 +132,7 @@ func TestProcedureTurnASingleNodeIntoACluster(t *testing.T) {
 func TestProcedureChangeTheMembers(t *testing.T) {
 	harness.FullTier(t)
 	t.Parallel()
-	p := readProcedure(t, "raft.md", "## Change the members", "")
+	p := readProcedure(t, "cluster.md", "## Change the members", "")
 	s := newSite(t, 3, currentVersion, raftSettings(t)...)
 	s.startWithLocks()
 
@@ -172,7 +172,7 @@ func (s *site) setEverywhere(settings ...string) {
 // discardRaftLogs stops the cluster and deletes what the row for a lost majority names. No client
 // works under the test's locks, so it does not wait for their leases.
 func (s *site) discardRaftLogs() {
-	p := readProcedure(s.t, "raft.md", "| A majority of disks is gone", "\n")
+	p := readProcedure(s.t, "cluster.md", "| A majority of disks is gone", "\n")
 	p.says("Stop every node, wait until the longest lease has expired, delete `raft/` and `raft-member` everywhere but keep `token-mark`, and start all nodes")
 	s.stopAll()
 	for _, m := range s.machines {
@@ -186,7 +186,7 @@ func TestProcedureRecover(t *testing.T) {
 	s := newSite(t, 3, currentVersion, raftSettings(t)...)
 	s.startWithLocks()
 
-	readProcedure(t, "raft.md", "| Damaged log", "\n").says("Move `raft/` away and start it, as a replacement")
+	readProcedure(t, "cluster.md", "| Damaged log", "\n").says("Move `raft/` away and start it, as a replacement")
 	s.machines[2].stop(syscall.SIGKILL)
 	s.machines[2].moveAway("raft")
 	s.machines[2].startService()
@@ -207,7 +207,7 @@ func TestProcedureRecover(t *testing.T) {
 func TestProcedureSwitchModes(t *testing.T) {
 	harness.FullTier(t)
 	t.Parallel()
-	p := readProcedure(t, "raft.md", "## Switch modes", "")
+	p := readProcedure(t, "cluster.md", "## Switch modes", "")
 	p.says("1. Run priority mode with the default journal", "and the first listed node active", "2. Stop the standbys, then the active node", "3. Change the settings", "keep each node's", "and start all nodes")
 	s := newSite(t, 3, currentVersion)
 	s.startWithLocks()

@@ -108,7 +108,7 @@ func startRaftSite(t *testing.T, size int) *site {
 
 // removeMembers removes stopped machines from the cluster and from the site.
 func (s *site) removeMembers(machines ...*machine) {
-	p := readProcedure(s.t, "raft.md", "### Remove a node", "\n3.")
+	p := readProcedure(s.t, "cluster.md", "### Remove a node", "\n3.")
 	p.says("1. Stop the node, unless it is dead", "2. Run", "member remove")
 	for _, m := range machines {
 		command := p.code("member remove") + " --yes"
@@ -122,7 +122,7 @@ func (s *site) removeMembers(machines ...*machine) {
 
 // applyPeerList restarts the running machines with the site's list. The first of them is active.
 func (s *site) applyPeerList(running []*machine) {
-	readProcedure(s.t, "raft.md", "3. Delete its entry", "\n").says("with a [rolling restart]", "the active node last", "can append new nodes")
+	readProcedure(s.t, "cluster.md", "3. Delete its entry", "\n").says("with a [rolling restart]", "the active node last", "can append new nodes")
 	s.setEverywhere(s.peers())
 	order := slices.Clone(running)
 	slices.Reverse(order)
@@ -132,5 +132,5 @@ func (s *site) applyPeerList(running []*machine) {
 func (s *site) expectHealthy() {
 	s.t.Helper()
 	s.awaitVoters()
-	s.machines[0].runUntil(readProcedure(s.t, "raft.md", "4. Check that", "\n").code("holdfast status"), "^Healthy")
+	s.machines[0].runUntil(readProcedure(s.t, "cluster.md", "4. Check that", "\n").code("holdfast status"), "^Healthy")
 }

@@ -56,9 +56,9 @@ func newSite(t *testing.T, size int, v version, settings ...string) *site {
 	return s
 }
 
-// raftSettings returns what raft.md adds to the settings of a cluster.
+// raftSettings returns the settings that select Raft mode in cluster.md.
 func raftSettings(t *testing.T) []string {
-	return readProcedure(t, "raft.md", "These settings select Raft mode", "If you have set").settings()
+	return readProcedure(t, "cluster.md", "These settings select Raft mode", "If you have set").settings()
 }
 
 func (s *site) addMachine(settings ...string) *machine {

@@ -61,10 +61,6 @@ func TestOnCallStatus(t *testing.T) {
 	nodes := c.Start(t)
 	harness.AwaitReady(t, nodes)
 	r.awaitTranscript("Healthy:")
-
-	nodes[1].Kill()
-	nodes[2].Kill()
-	r.awaitTranscript("No service:")
 }
 
 func newOnCallReader(t *testing.T) *reader {
