@@ -36,7 +36,7 @@ func main() {
 	serveBaselineIfRequested()
 	var o options
 	flag.StringVar(&o.holdfastdPath, "holdfastd", "../bin/holdfastd", "the server to measure")
-	flag.StringVar(&o.baselinePath, "baseline", "", "add the holdfastd at this `path` to the native workloads, and take their ratios against it")
+	flag.StringVar(&o.baselinePath, "baseline", "", "add the holdfastd at this `path` to a single node's native workloads; in memory, the ratios are taken against it")
 	flag.StringVar(&o.repoRoot, "root", "..", "the repository, for the Python and JavaScript clients")
 	flag.IntVar(&o.rounds, "rounds", 5, "runs of each case")
 	flag.DurationVar(&o.duration, "duration", 1500*time.Millisecond, "measured time of one run")
@@ -88,32 +88,49 @@ func serverWorkloads(o options) []workload {
 		}
 		return workload{title, rows}
 	}
+	withFsync := func(title string, l loadSpec) workload {
+		rows := []*row{on("Redis", startDurableRedis, newRedis, l), on("Holdfast", holdfastStarter(o.holdfastdPath), newNative, l)}
+		if o.baselinePath != "" {
+			rows = append(rows, on("Baseline", holdfastStarter(o.baselinePath), newNative, l))
+		}
+		return workload{title, rows}
+	}
+	threeNodes := func(title string, l loadSpec) workload {
+		return workload{title, []*row{
+			on("Holdfast, Raft mode", clusterStarter(o.holdfastdPath, "raft"), newNative, l),
+			on("Holdfast, priority mode", clusterStarter(o.holdfastdPath, "priority"), newNative, l),
+		}}
+	}
 	return []workload{
-		{"HTTP port", []*row{
+		withFsync("With fsync, 1 × 1", single),
+		withFsync("With fsync, 50 × 1", fifty),
+		withFsync("With fsync, 8 × 128", pipelined),
+		threeNodes("Three nodes, 1 × 1", single),
+		threeNodes("Three nodes, 50 × 1", fifty),
+		{"In memory, HTTP port", []*row{
 			on("net/http floor, 50 × 1", floorStarter("http"), newHTTP, fifty),
 			on("Holdfast HTTP, 50 × 1", viaHTTPPort(node), newHTTP, fifty),
 			on("Holdfast WebSocket, 1 × 128", viaHTTPPort(node), newWebSocket, socket),
 		}},
-		withBaseline("Native, 1 × 1", []*row{
+		withBaseline("In memory, 1 × 1", []*row{
 			on("Holdfast", node, newNative, single),
 			on("Holdfast, TLS", tlsNode, newNative, single),
 			on("TCP echo floor", floorStarter("echo"), newEcho, single),
 			on("Redis", startRedis, newRedis, single),
 		}),
-		withBaseline("Native, 50 × 1", []*row{
+		withBaseline("In memory, 50 × 1", []*row{
 			on("Holdfast", node, newNative, fifty),
 			on("Holdfast, TLS", tlsNode, newNative, fifty),
 			on("Redis", startRedis, newRedis, fifty),
 		}),
-		withBaseline("Native, 8 × 128", []*row{
+		withBaseline("In memory, 8 × 128", []*row{
 			on("Holdfast", node, newNative, pipelined),
 			on("Holdfast, TLS", tlsNode, newNative, pipelined),
 			on("TCP echo floor", floorStarter("echo"), newEcho, pipelined),
 			on("Holdfast, journal interval", holdfastStarter(o.holdfastdPath, "HOLDFAST_JOURNAL=interval"), newNative, pipelined),
-			on("Holdfast, journal always", holdfastStarter(o.holdfastdPath, "HOLDFAST_JOURNAL=always"), newNative, pipelined),
 			on("Redis", startRedis, newRedis, pipelined),
 		}),
-		{"Acquire " + formatThousands(float64(o.heldKeys)) + " keys", []*row{
+		{"In memory, acquire " + formatThousands(float64(o.heldKeys)) + " keys", []*row{
 			on("Redis", startRedis, newRedis, hold),
 			on("Holdfast", node, newNative, hold),
 		}},

@@ -26,6 +26,7 @@ type server struct {
 	tls            *tls.Config // for its clients; nil without TLS
 	certificateDir string      // empty without TLS
 	reservations   []int       // sockets that hold its ports
+	standbys       []*server   // the other nodes of its cluster
 }
 
 // serverStarter starts a server and returns when it is ready.
@@ -56,7 +57,7 @@ func (s *server) startRedis(args ...string) error {
 	return retryUntilReady(s.checkListening)
 }
 
-// inMemory is the setting of every node whose row does not name a journal or fsync.
+// inMemory turns a node's journal off.
 const inMemory = "HOLDFAST_JOURNAL=off"
 
 // holdfastStarter returns a starter for a single node.
@@ -102,6 +103,9 @@ func (s *server) spawn(env []string, program string, args ...string) (err error)
 
 func (s *server) stop() {
 	defer os.RemoveAll(s.certificateDir)
+	for _, standby := range s.standbys {
+		standby.stop()
+	}
 	if cmd := s.cmd; cmd != nil {
 		if cmd.Process != nil {
 			cmd.Process.Kill()
@@ -139,10 +143,13 @@ func (s *server) checkListening() error {
 	return nc.Close()
 }
 
-func (s *server) checkReady() error {
-	target := "http://" + s.httpAddr + "/readyz"
+func (s *server) checkReady() error { return s.probe("/readyz") }
+
+// probe returns nil if a GET of path gets status 200.
+func (s *server) probe(path string) error {
+	target := "http://" + s.httpAddr + path
 	if s.tls != nil {
-		target = "https://" + s.httpAddr + "/readyz"
+		target = "https://" + s.httpAddr + path
 	}
 	transport := &http.Transport{TLSClientConfig: s.tls, DisableKeepAlives: true}
 	res, err := (&http.Client{Timeout: ioTimeout, Transport: transport}).Get(target)
