@@ -71,11 +71,7 @@ func (t *Table) Scan(cursor uint32, limit int, fn func(g *KeySummary)) uint32 {
 			if k.keyLen == 0 {
 				continue
 			}
-			g.Key = t.keyOf(k)
-			g.Waiters = k.numWaiters
-			g.Holders = uint32(k.numHolders)
-			g.entry = k
-			g.rowLoaded = false
+			g.load(k)
 			fn(&g)
 			n++
 			if n == limit {
@@ -87,6 +83,23 @@ func (t *Table) Scan(cursor uint32, limit int, fn func(g *KeySummary)) uint32 {
 		return 0
 	}
 	return (chunk + 1) << chunkBits
+}
+
+// Summarize calls fn as Scan does, for one key if it exists.
+func (t *Table) Summarize(key []byte, fn func(g *KeySummary)) {
+	if eid := t.findEntry(key, t.hashKey(key)); eid != 0 {
+		g := KeySummary{table: t}
+		g.load(t.entries.at(eid))
+		fn(&g)
+	}
+}
+
+func (ks *KeySummary) load(k *keyEntry) {
+	ks.Key = ks.table.keyOf(k)
+	ks.Waiters = k.numWaiters
+	ks.Holders = uint32(k.numHolders)
+	ks.entry = k
+	ks.rowLoaded = false
 }
 
 func (t *Table) fillRow(k *keyEntry, r *Row) {

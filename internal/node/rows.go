@@ -50,6 +50,13 @@ func (r *Rows) Each(prefetch bool, visit func(g *locks.KeySummary)) {
 	}
 }
 
+// Find calls visit for the row of a key, if it has one, under the same rules as Each.
+func (r *Rows) Find(key []byte, visit func(g *locks.KeySummary)) {
+	r.node.takeMutexForClient()
+	defer r.node.mu.Unlock()
+	r.node.table.Summarize(key, visit)
+}
+
 // scanChunk visits the rows of the chunk that starts at from, and reports whether more rows follow
 // it.
 func (n *Node) scanChunk(from uint32, prefetch bool, visit func(g *locks.KeySummary)) (more bool) {

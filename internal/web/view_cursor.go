@@ -16,6 +16,7 @@ type cursor struct {
 	column string
 	desc   bool
 	epoch  locks.Token // of the listing; times are comparable only within one epoch
+	index  uint64      // see listIndex; 0 if the listing has none
 	order.Position
 }
 
@@ -28,6 +29,7 @@ func (c cursor) String() string {
 	b := appendText(nil, c.column)
 	b = append(b, order)
 	b = binary.AppendUvarint(b, uint64(c.epoch))
+	b = binary.AppendUvarint(b, c.index)
 	b = binary.AppendVarint(b, c.Number)
 	b = appendText(b, c.Text)
 	b = appendText(b, c.Key)
@@ -46,7 +48,7 @@ func parseCursor(v params.Value) (cursor, error) {
 	}
 	b, err := base64.RawURLEncoding.Strict().DecodeString(s)
 	r := cursorReader{rest: b, failed: err != nil}
-	c := cursor{column: r.readText(), desc: r.readUint8() == 1, epoch: locks.Token(r.readUvarint())}
+	c := cursor{column: r.readText(), desc: r.readUint8() == 1, epoch: locks.Token(r.readUvarint()), index: r.readUvarint()}
 	c.Position = order.Position{Number: r.readVarint(), Text: r.readText(), Key: r.readText()}
 	if r.failed || c.String() != s {
 		return cursor{}, errors.New("is not a valid cursor")

@@ -90,7 +90,11 @@ func (s *Server) listView(r *http.Request, in listInput) *reply.Response {
 	if in.cursor != nil && q.Column.IsTime && in.cursor.epoch != rows.Epoch {
 		return reply.Invalid("cursor", "is from an earlier epoch: start again at the first page")
 	}
-	page := q.Run(rows.Each)
+	var indexID uint64
+	if in.cursor != nil {
+		indexID = in.cursor.index
+	}
+	page, end, indexID := s.listIndex.page(q, rows, caller.Name(), indexID, s.node.BufferBytes()/indexBudgetDivisor)
 	body := listBody{Items: make([]listItemBody, len(page.Rows)), Total: page.Total, AsOf: positionBody{rows.Epoch, rows.Seq}}
 	for i := range page.Rows {
 		body.Items[i] = newListItemBody(&page.Rows[i], rows, isOperator)
@@ -100,7 +104,7 @@ func (s *Server) listView(r *http.Request, in listInput) *reply.Response {
 		}
 	}
 	if page.HasMore() && len(page.Rows) > 0 {
-		next := cursorAfter(q, &page.Rows[len(page.Rows)-1], rows.Epoch).String()
+		next := cursor{column: q.Column.Name, desc: q.Desc, epoch: rows.Epoch, index: indexID, Position: end}.String()
 		body.NextCursor = &next
 	}
 	return s.confirmRead(r, in.local, rows.Epoch, reply.OK(body, fmt.Sprintf("%d keys", page.Total)))
@@ -122,11 +126,6 @@ func buildListQuery(in *listInput) (*order.Query, *reply.Response) {
 		q.From = &c.Position
 	}
 	return q, nil
-}
-
-// cursorAfter returns the cursor of the page that follows row r.
-func cursorAfter(q *order.Query, r *locks.Row, epoch locks.Token) cursor {
-	return cursor{column: q.Column.Name, desc: q.Desc, epoch: epoch, Position: q.Column.PositionOf(r)}
 }
 
 func newListItemBody(r *locks.Row, rows *node.Rows, showToken bool) listItemBody {

@@ -36,8 +36,18 @@ type Walk func(needsRow bool, visit func(summary *locks.KeySummary))
 // Run selects the page in one pass over the rows.
 func (q *Query) Run(walk Walk) Page {
 	selector := newPageSelector(q)
-	walk(q.Column.needsRow || q.Owner != nil, selector.offer)
+	walk(q.needsRow(), selector.offer)
 	return selector.buildPage()
+}
+
+func (q *Query) needsRow() bool { return q.Column.needsRow || q.Owner != nil }
+
+// selector returns a predicate for the rows that match the filter and are visible.
+func (q *Query) selector() func(summary *locks.KeySummary) bool {
+	match := q.matcher()
+	return func(summary *locks.KeySummary) bool {
+		return (match == nil || match(summary)) && (q.Visible == nil || q.Visible(summary.Key))
+	}
 }
 
 // candidate is a row that may end up on the page.
@@ -50,7 +60,7 @@ type candidate struct {
 // rows there are.
 type pageSelector struct {
 	*Query
-	match          func(summary *locks.KeySummary) bool // nil: every row matches
+	selects        func(summary *locks.KeySummary) bool // see Query.selector
 	from           *sortKey                             // Query.From as a sortKey
 	candidates     []candidate                          // capacity for two pages
 	indexes        []int32                              // into candidates, the first numCandidates in use; cheaper to sort than the candidates
@@ -60,7 +70,7 @@ type pageSelector struct {
 }
 
 func newPageSelector(q *Query) pageSelector {
-	s := pageSelector{Query: q, match: q.matcher(), candidates: make([]candidate, 2*q.Size), indexes: make([]int32, 2*q.Size)}
+	s := pageSelector{Query: q, selects: q.selector(), candidates: make([]candidate, 2*q.Size), indexes: make([]int32, 2*q.Size)}
 	for i := range s.indexes {
 		s.indexes[i] = int32(i)
 	}
@@ -72,7 +82,7 @@ func newPageSelector(q *Query) pageSelector {
 
 // offer considers one row. In a large table, most rows are rejected after one or two comparisons.
 func (s *pageSelector) offer(summary *locks.KeySummary) {
-	if (s.match != nil && !s.match(summary)) || (s.Visible != nil && !s.Visible(summary.Key)) {
+	if !s.selects(summary) {
 		return
 	}
 	s.total++
@@ -97,8 +107,8 @@ func (s *pageSelector) offer(summary *locks.KeySummary) {
 }
 
 // compare orders two rows in the direction of the search, which is reversed for a Backward query.
-func (s *pageSelector) compare(m, to *sortKey) int {
-	if s.Desc != s.Backward {
+func (q *Query) compare(m, to *sortKey) int {
+	if q.Desc != q.Backward {
 		m, to = to, m
 	}
 	return m.compare(to)
