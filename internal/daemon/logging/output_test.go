@@ -79,7 +79,7 @@ func TestAuditLineWaitsForTheReader(t *testing.T) {
 		r, logs := newFakeReader(t)
 		logs.SetLevel("error")
 		time.AfterFunc(time.Minute, func() { r.set(1, nil) })
-		err := logs.AuditWriter("audit")(t.Context(), infoRecord("kept"))
+		err := logs.lineWriter("audit")(t.Context(), infoRecord("kept"))
 		if want := "level=INFO msg=kept node=n1 component=audit\n"; err != nil || r.String() != want {
 			t.Errorf("got %q, %v; want %q", r, err, want)
 		}
@@ -93,7 +93,7 @@ func TestRunWritesTheBacklog(t *testing.T) {
 		go logs.Run(t.Context())
 		var want strings.Builder
 		for i := range 100 {
-			if logs.AuditWriter("web")(endedContext(), infoRecord(fmt.Sprint(i))) == nil {
+			if logs.lineWriter("web")(endedContext(), infoRecord(fmt.Sprint(i))) == nil {
 				t.Error("an unwritten line is reported as written")
 			}
 			fmt.Fprintf(&want, "level=INFO msg=%d node=n1 component=web\n", i)
@@ -115,7 +115,7 @@ func TestFullBacklogDropsAndCounts(t *testing.T) {
 			r.set(0, nil)
 			r.text.Reset()
 			for range lines {
-				logs.AuditWriter("web")(endedContext(), infoRecord(strings.Repeat("x", 1000)))
+				logs.lineWriter("web")(endedContext(), infoRecord(strings.Repeat("x", 1000)))
 			}
 			r.set(2*lines, nil)
 			logs.root.Info("resumed")
@@ -135,7 +135,7 @@ func TestOnlyTheFirstLineOfAStallWaits(t *testing.T) {
 			began := time.Now()
 			for range 5 {
 				logs.root.Info("ordinary")
-				logs.AuditWriter("web")(endedContext(), infoRecord("action"))
+				logs.lineWriter("web")(endedContext(), infoRecord("action"))
 			}
 			if waited := time.Since(began); waited != writeTimeout {
 				t.Errorf("waited %v, want %v", waited, writeTimeout)
@@ -155,7 +155,7 @@ func TestOrdinaryLinesWaitBesideTheAuditLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, logs := newFakeReader(t)
 		logs.SetLevel("debug")
-		log, write := logs.Component("node"), logs.AuditWriter("audit")
+		log, write := logs.Component("node"), logs.lineWriter("audit")
 		for range 10 {
 			r.set(5, nil)
 			for range 10 {
@@ -180,7 +180,7 @@ func TestOrdinaryLinesLeaveRoomForActions(t *testing.T) {
 			logs.root.Info(long, "event", "role")
 		}
 		for range 800 {
-			logs.AuditWriter("web")(endedContext(), infoRecord("action"+long))
+			logs.lineWriter("web")(endedContext(), infoRecord("action"+long))
 		}
 		r.set(10_000, nil)
 		logs.Flush(t.Context())
@@ -215,11 +215,11 @@ func TestFailedWritesAreCounted(t *testing.T) {
 	r.set(100, syscall.EPIPE)
 	logs.root.Info("first")
 	logs.root.Info("second")
-	if err := logs.AuditWriter("audit")(t.Context(), infoRecord("third")); !errors.Is(err, syscall.EPIPE) {
+	if err := logs.lineWriter("audit")(t.Context(), infoRecord("third")); !errors.Is(err, syscall.EPIPE) {
 		t.Errorf("got %v, want EPIPE", err)
 	}
 	r.set(100, nil)
-	if err := logs.AuditWriter("audit")(t.Context(), infoRecord("fourth")); err != nil {
+	if err := logs.lineWriter("audit")(t.Context(), infoRecord("fourth")); err != nil {
 		t.Error(err)
 	}
 	if got := r.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, "lost=3\nlevel=INFO msg=fourth") {
@@ -260,7 +260,7 @@ func TestLineAfterAnAuditLineWaitsForABusyReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, logs := newFakeReader(t)
 		time.AfterFunc(writeTimeout/2, func() { r.set(100, nil) })
-		logs.AuditWriter("audit")(endedContext(), infoRecord("audited"))
+		logs.lineWriter("audit")(endedContext(), infoRecord("audited"))
 		logs.root.Info("stopped")
 		if want := "level=INFO msg=audited node=n1 component=audit\n"; !strings.HasPrefix(r.String(), want) || !strings.Contains(r.String(), "msg=stopped") {
 			t.Errorf("got %q, want both lines in order", r)
