@@ -87,21 +87,19 @@ func TestPlainRequestsForHelpSucceed(t *testing.T) {
 	}
 }
 
-// docs/reference/cli.md must mention every command and flag. Those of run may be in run.md.
-func TestDocsMentionEveryCommandAndFlag(t *testing.T) {
+// The help describes the flags, and the text of the CLI's pages names only those that exist. Other tests run the samples.
+func TestDocsNameExistingFlags(t *testing.T) {
+	flags := map[string]bool{"--help": true}
 	for _, cmd := range allCommands(newRootCmd(cli.NewApp("test", nil, nil, nil))) {
-		page := mustReadFile(t, "../../docs/reference/cli.md")
-		if cmd.Name() == "run" {
-			page += mustReadFile(t, "../../docs/reference/run.md")
-		}
-		if path := cmd.CommandPath(); !strings.Contains(page, path) {
-			t.Errorf("docs/reference/cli.md does not mention %s", path)
-		}
-		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			if !strings.Contains(page, "--"+f.Name) {
-				t.Errorf("docs/reference/cli.md does not mention --%s of %s", f.Name, cmd.CommandPath())
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) { flags["--"+f.Name] = true })
+	}
+	for _, page := range []string{"../../docs/reference/cli.md", "../../docs/reference/run.md"} {
+		text := regexp.MustCompile("(?s)```.*?```").ReplaceAllString(mustReadFile(t, page), "")
+		for _, flag := range regexp.MustCompile(`--[a-z][a-z-]*`).FindAllString(text, -1) {
+			if !flags[flag] {
+				t.Errorf("%s names %s, which no command has", page, flag)
 			}
-		})
+		}
 	}
 }
 

@@ -22,4 +22,13 @@
 //
 // The API's kept_since says how far back each class reaches. Its time for long covers every hold of 10
 // s or more, whatever its outcome.
+//
+// A record needs 42 bytes, plus its key, owner, address and identity, and 2 bytes for each slot number.
+//
+// # Gaps
+//
+// A node that rejoins copies the records that it lacks, and briefly needs memory for a second copy.
+// Waiters without a ticket are not replicated, so a standby has no record of them. In priority mode a
+// standby dates events by their arrival, so a hold that began while it lagged appears shorter. Hot keys
+// are sums over the retained records and current waits, so under heavy contention they can be too low.
 package history

@@ -16,6 +16,25 @@
 //
 // A page that is slow to load updates less often, to spare the node, and shows its age in the header.
 //
+// Pages poll if a proxy blocks WebSockets, and cost nothing while nobody has one open. If the node stops
+// responding, an open page says within 15 s that its data is stale, and recovers by itself. History, Help
+// and the forms update only their health line and the nodes' roles. A paused page and a background tab do
+// not update, and a paused page hides "Healthy".
+//
+// # What a page shows
+//
+// In Raft mode a page can show changes that are not yet committed. Only the active node knows its clients'
+// connections, the waiters without a ticket, who forced a release, and how far each standby lags. An auth
+// token with key prefixes cannot open Connections or This node. Events shows grants and releases only for
+// a key prefix. Keys omits the lease bar and the value for a key with more than 256 holders.
+//
+// A slot is marked "gone?" if its holder has disconnected or stopped extending, "retired" if it is unused
+// and above the limit after a resize, and "unknown" if it may belong to a holder beyond the first 10,000
+// or to one without a slot number.
+//
+// Invisible characters are shown as codes such as U+200B, which the browser's search does not match.
+// Copying a key gives the original characters; for the codes, that needs JavaScript.
+//
 // # Folders and empty pages
 //
 // Prefixes that end with "/" or ":" are shown as folders. Levels without a choice are skipped, so URLs

@@ -32,7 +32,26 @@ Nodes restart one at a time, each once the cluster can do without it.
 
 It logs in to each host in HOLDFAST_PEERS with your ssh and its configuration,
 and needs root or sudo without a password there. It stops at the first failure,
-or after waiting 2 minutes for a step. You can interrupt it and run it again.
+or after waiting 2 minutes for a step. You can interrupt it and run it again; a
+second run on the same nodes ends the first.
+
+A node gets its env, and the files in /etc/holdfast that env names and DIR has.
+The steps come in this order:
+
+ 1. Running nodes reload changed auth tokens, certificates and secrets.
+ 2. Nodes that are down start. A blank machine under a known name starts once the
+    others serve, and votes before the next step. In priority mode, a node starts
+    only once its machine reaches the active node or, if there is none, once all
+    nodes have valid files. During a split brain, nothing starts or restarts.
+ 3. Removed nodes stop, and leave the cluster. If fewer than three would remain,
+    the added ones join first.
+ 4. Nodes whose settings or program have changed restart, the active one last.
+ 5. Added nodes start, one at a time.
+
+A node's program validates its files before they are installed, and check-service
+runs afterwards; if that cannot check the unit, apply warns and goes on. While a
+node cannot be reached, the others get their auth tokens and certificates, and in
+Raft mode start if they are down, but none restarts.
 
 Exit codes: 0 the nodes match the folder, or --dry-run has a plan; 125 the change
 is refused, a node cannot be reached, or a step has failed.`,

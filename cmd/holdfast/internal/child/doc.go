@@ -11,12 +11,21 @@
 // subreaper (processTree). Elsewhere it polls the process list (polledTree), and only the list_*.go
 // files depend on the system. The build tag maclogic selects that logic on Linux, for tests.
 //
-// On Windows a job object holds the processes.
+// On Windows a job object holds the processes, so starting one with CREATE_BREAKAWAY_FROM_JOB fails.
+// If Windows refuses the job object, only the command is tracked. Killing holdfast run kills the job,
+// except with --on-lost ignore. Ctrl-C reaches the command through the console, and once that has
+// exited, the remaining processes are killed after --kill-after.
+//
+// On macOS a process is missed if its parent exits between two listings, and it clears its environment
+// or is a system program such as /bin/sh. It also survives if the guardian is killed together with run.
 //
 // # Fallbacks on Linux
 //
 // Without CONFIG_PROC_CHILDREN the guardian scans all of /proc, which is slow and misses hidden
-// processes. Without a subreaper it polls, as on macOS. Without /proc only the command is tracked.
+// processes. Without a subreaper it polls, as on macOS. Without /proc only the command is tracked,
+// and cannot be ended while run is stopped. QEMU's user emulation may refuse a subreaper. If hidepid
+// hides both a process and its children, those are signalled only once their parent has exited, perhaps
+// only with SIGKILL.
 //
 // # Stalled listings on macOS
 //

@@ -10,7 +10,7 @@ import (
 // mail and batch systems retry. Package supervise also has the code for --max-hold.
 const (
 	ExitOK            = 0
-	ExitProblemFound  = 1                  // the command ran and found a problem; docs/reference/cli.md lists the cases
+	ExitProblemFound  = 1                  // the command ran and found a problem; its help lists the cases
 	ExitNoActive      = 69                 // nodes respond, but none is active; EX_UNAVAILABLE from sysexits
 	ExitNotAcquired   = 75                 // the lock was not granted in time
 	ExitLost          = supervise.ExitLost // the token does not hold the key, or the lock was lost while the command ran

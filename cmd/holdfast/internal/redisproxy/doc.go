@@ -1,5 +1,5 @@
 // Package redisproxy lets programs that use a Redis lock library take their locks from Holdfast.
-// docs/reference/redis-proxy.md describes the behaviour.
+// docs/reference/redis-proxy.md describes how to use it.
 //
 // A command or script runs without I/O on a private view of its keys (view.go). A transaction then
 // turns the net effect on each key into one try-acquire, one extension by token or one release by
@@ -83,5 +83,53 @@
 //
 // SUBSCRIBE, PSUBSCRIBE, SSUBSCRIBE and MONITOR close the connection, so that a connection pool cannot
 // reuse it with the refusal unread. "POST" and "Host:" close it too, which keeps web pages from using
-// the proxy.
+// the proxy. After MULTI, every command is refused until DISCARD, or until EXEC, which fails.
+//
+// Each kind of refusal or failure is logged at most once a minute, without keys or values.
+//
+// # Slow responses
+//
+// If a tenth of the TTL has passed before the proxy can reply, as in a failover, it renews the lease
+// first. So a TTL below the cluster's response time gets an error. While every response takes more than
+// a second, commands other than acquires may fail too. A release that has been sent is retried for 5 s.
+//
+// # Scripts
+//
+// A script can use redis.call, pcall, status_reply and error_reply; string.len and sub; table.getn and
+// insert; math.ceil, floor, max and min; and assert, error, ipairs, next, pairs, select, tonumber,
+// tostring, type and unpack. Concatenation is refused, because it could exhaust memory. It can SELECT
+// only the database that it runs in, and redis.pcall cannot catch REFUSED.
+//
+// What Lua leaves unspecified may differ from Redis, such as the order of pairs and the length of a list
+// with gaps. So may the last digit of ^ and the wording of errors, and strings compare by their bytes.
+//
+// # Formats and limits
+//
+// Text keys and values are stored as they are. Binary and empty ones, and text that begins with
+// "base64:", are stored as "base64:" and their unpadded, URL-safe Base64. An absolute expiry time is
+// converted to a TTL with the proxy's clock. What exceeds a limit is refused, never truncated:
+//
+//	Key      1,024 bytes as stored, with the prefix
+//	Command  64 keys; 256 arguments of at most 8 KiB, and 32 KiB in all
+//	Script   8 KiB, 16 functions, 6,000 instructions, lists of 256 elements, a reply of 32 KiB and 32 levels
+//
+// The cache holds 128 scripts and 256 KiB; others get NOSCRIPT. A connection can have 512 unanswered
+// commands, or fewer if many pipeline at once; further ones wait in its socket. Unless GOMEMLIMIT is
+// set, the soft memory limit is 40 MiB plus 64 KiB for each connection that --max-connections allows.
+//
+// # Differences from Redis
+//
+//   - Other proxies and clients can see one key of a command change before the next. If the command
+//     fails partway, it releases the keys that it took, unless someone may rely on them, but its
+//     extensions and releases remain.
+//   - A script that ends with an error has no effect. If it had changed a held key, it gets REFUSED.
+//   - A release or extension changes only the lock that the proxy read for it. If that has ended
+//     meanwhile, the reply is an error or that for a free key, and the next holder keeps its lock.
+//   - A release that is retried and finds the lock gone reports success, even if someone else ended it.
+//   - A release or shortening that timed out at one proxy can take effect after the program has extended
+//     the lock, or acquired it with the same value, at another.
+//   - A lease can last longer than the last command asked for. A proxy may skip a shortening because it
+//     does not know that another has extended the lease, and may renew a lease before it replies.
+//   - A lock of another identity, or one that is shared, a semaphore or without a value, has the value
+//     "(held by another Holdfast client)" and the TTL -1, and a change gets NOPERM.
 package redisproxy

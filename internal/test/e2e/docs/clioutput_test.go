@@ -28,12 +28,8 @@ func (r *reader) expectTranscript(block string) {
 		var got string
 		if !harness.Eventually(func() bool {
 			p := r.start("exec 2>&1; " + command)
-			if strings.Contains(command, "--follow") {
-				got = p.expect(".").Log.Text()
-			} else {
-				p.Wait()
-				got = p.Log.Text()
-			}
+			p.Wait()
+			got = p.Log.Text()
 			return outputShape(got) == outputShape(want)
 		}) {
 			r.t.Errorf("%s printed\n%s\nbut the page shows\n%s", command, got, want)
@@ -44,21 +40,14 @@ func (r *reader) expectTranscript(block string) {
 func TestCLIReferenceOutput(t *testing.T) {
 	t.Parallel()
 	harness.Slow(t)
-	nodes := harness.NewCluster(t, 3, harness.SlowFailureDetection).Start(t)
-	harness.AwaitReady(t, nodes)
-	var addrs []string
-	for _, n := range nodes {
-		addrs = append(addrs, n.NativeAddr)
-	}
 	r := newReader(t, cliReferencePages[0])
-	r.env = append(r.env, "HOLDFAST_ADDRS="+strings.Join(addrs, ","))
-	r.start("holdfast acquire other --lease 10m").expectExit(0) // keeps "locks held" in the plural
-	r.start("holdfast run jobs/report --owner web-3 -- true; holdfast acquire jobs/report --owner web-1 --lease 10m").expectExit(0)
+	r.env = append(r.env, "HOLDFAST_ADDRS="+harness.StartServer(t, harness.Holdfastd).NativeAddr)
+	r.start("holdfast acquire jobs/report --owner web-1 --lease 10m").expectExit(0)
 	r.start("holdfast acquire jobs/report --lease=30s --owner web-2 --wait 30m")
 	for _, page := range cliReferencePages {
 		for _, b := range codeBlocks(t, page) {
 			if b.language == "console" {
-				r.expectTranscript(regexp.MustCompile(` --addr \S+`).ReplaceAllString(b.text, ""))
+				r.expectTranscript(b.text)
 			}
 		}
 	}

@@ -31,7 +31,6 @@ var (
 // samplesWithoutWork identifies the samples that only show a request, and protect no work.
 var samplesWithoutWork = []string{
 	"holdfast acquire devices/2",
-	"holdfast acquire gpu",
 	"holdfast acquire jobs/drill",
 	`|| echo "exit code $?"`,
 	"key=job&lease=60",
