@@ -10,7 +10,7 @@ import (
 
 // Rule is one requirement on a client, with the script that tests it.
 type Rule struct {
-	Behaviour int    // 1 to 18, as in docs/internals/writing-a-client.md; 0 = a rule for the driver
+	Behaviour int    // the rule's group; 0 = a rule for the driver
 	Name      string // the requirement, in one line
 	Limits    string // what the script allows, where the name does not say
 	// Recommended marks a rule whose failure is reported but does not fail the client.

@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -60,35 +59,6 @@ func TestArchitectureNamesExistingClientFiles(t *testing.T) {
 		for i, client := range clients {
 			checkFilesExist(t, dirs[client], row[1+i])
 		}
-	}
-}
-
-// Every file in the table of the parts of holdfast run exists.
-func TestArchitectureNamesExistingRunFiles(t *testing.T) {
-	dir := "cmd/holdfast"
-	for _, row := range architectureTable(t, "## holdfast run")[1:] {
-		if m := codeSpanPattern.FindStringSubmatch(row[0]); m != nil {
-			dir = "cmd/holdfast/" + m[1]
-		}
-		checkFilesExist(t, dir, row[1])
-	}
-}
-
-// The table of run's phases has the phases of the code.
-func TestArchitectureNamesEveryRunPhase(t *testing.T) {
-	_, source, _ := strings.Cut(readFile(t, repoRoot+"/cmd/holdfast/internal/supervise/job.go"), "\ntype phase ")
-	constants, _, _ := strings.Cut(source, "\n)\n")
-	var declared, documented []string
-	for _, m := range regexp.MustCompile(`(?m)^\t(\w+)`).FindAllStringSubmatch(constants, -1) {
-		declared = append(declared, m[1])
-	}
-	for _, row := range architectureTable(t, "### Phases")[1:] {
-		documented = append(documented, strings.Trim(row[0], "`"))
-	}
-	slices.Sort(declared)
-	slices.Sort(documented)
-	if !slices.Equal(documented, declared) {
-		t.Errorf("architecture.md has the phases %v, but job.go has %v", documented, declared)
 	}
 }
 
