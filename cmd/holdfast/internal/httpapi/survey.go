@@ -23,7 +23,13 @@ type Survey struct {
 	views           []*NodeView
 	certificateErrs map[url.URL]error // why the certificate at an address was refused
 	timeout         time.Duration     // of each round of requests
+	active          *NodeView         // the first active node that responded
+	activeDelay     time.Duration     // how long that took
 }
+
+// downGrace is how long a survey waits for the nodes that the active one reports as down, plus twice that node's own
+// delay. They are still asked, because one that is only cut off from its peers may be active too.
+const downGrace = 500 * time.Millisecond
 
 // ViewOf returns the view of the named node, or nil if it did not respond.
 func (s *Survey) ViewOf(name string) *NodeView {
@@ -91,7 +97,7 @@ func (c *Client) SurveyWithin(ctx context.Context, timeout time.Duration) (*Surv
 		}
 	}
 	for _, base := range slices.SortedFunc(maps.Keys(failed), func(a, b url.URL) int { return strings.Compare(a.String(), b.String()) }) {
-		if !s.isDown(base) {
+		if !s.Best.reportsDown(base) {
 			s.Failures = append(s.Failures, failed[base])
 		}
 	}
@@ -103,11 +109,24 @@ func (s *Survey) fetchViews(ctx context.Context, c *Client, bases []url.URL) map
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	found, errs := make([]*NodeView, len(bases)), make([]error, len(bases))
-	var wg sync.WaitGroup
+	began, finished := time.Now(), make(chan int)
 	for i, base := range bases {
-		wg.Go(func() { found[i], errs[i] = c.FetchView(ctx, base) })
+		go func() {
+			found[i], errs[i] = c.FetchView(ctx, base)
+			finished <- i
+		}()
 	}
-	wg.Wait()
+	for pending := slices.Clone(bases); len(pending) > 0; {
+		if s.active != nil && s.active.reportsDown(pending...) {
+			defer time.AfterFunc(downGrace+2*s.activeDelay-time.Since(began), cancel).Stop()
+		}
+		i := <-finished
+		at := slices.Index(pending, bases[i])
+		pending = slices.Delete(pending, at, at+1)
+		if s.active == nil && errs[i] == nil && found[i].IsActive() {
+			s.active, s.activeDelay = found[i], time.Since(began)
+		}
+	}
 	failed := map[url.URL]error{}
 	for i, base := range bases {
 		if refused, ok := errors.AsType[*tls.CertificateVerificationError](errs[i]); ok {
@@ -160,16 +179,15 @@ func (s *Survey) untriedAddresses(failed map[url.URL]error) (bases []url.URL) {
 	return bases
 }
 
-// isDown reports whether base is an address of a node that is known to be down.
-func (s *Survey) isDown(base url.URL) bool {
-	for _, node := range s.Best.View.Nodes {
-		for _, nodeBase := range baseURLs(node.Addresses) {
-			if nodeBase == base && !node.Alive {
-				return true
-			}
+// reportsDown reports whether all bases are addresses of nodes that are down according to v.
+func (v *NodeView) reportsDown(bases ...url.URL) bool {
+	var down []url.URL
+	for _, node := range v.View.Nodes {
+		if !node.Alive {
+			down = append(down, baseURLs(node.Addresses)...)
 		}
 	}
-	return false
+	return !slices.ContainsFunc(bases, func(base url.URL) bool { return !slices.Contains(down, base) })
 }
 
 func (v *NodeView) isMoreAuthoritativeThan(other *NodeView) bool {

@@ -1,0 +1,72 @@
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// delayedNodes is a transport to the nodes n1 and n2, each of which responds after a delay.
+type delayedNodes struct {
+	delays  map[string]time.Duration
+	n1Role  string
+	n2Alive bool // according to n1
+}
+
+func (d delayedNodes) RoundTrip(r *http.Request) (*http.Response, error) {
+	name := r.URL.Hostname()
+	if r.URL.Path == "/v1/cluster" {
+		select {
+		case <-time.After(d.delays[name]):
+		case <-r.Context().Done():
+			return nil, r.Context().Err()
+		}
+	}
+	w := httptest.NewRecorder()
+	writeJSON(w, fmt.Sprintf(`{"cluster_id":"c","nodes":[
+		{"name":"n1","self":%t,"role":%q,"alive":true,"addresses":{"http":["http://n1"]}},
+		{"name":"n2","self":%t,"role":"standby","alive":%t,"addresses":{"http":["http://n2"]}}]}`,
+		name == "n1", d.n1Role, name == "n2", d.n2Alive || name == "n2"))
+	res := w.Result()
+	res.Request = r
+	return res, nil
+}
+
+func TestSurveyWaitsBrieflyForANodeThatIsDown(t *testing.T) {
+	const ms = time.Millisecond
+	for name, tt := range map[string]struct {
+		n1Role     string
+		n2Alive    bool
+		n1, n2     time.Duration
+		wantTook   time.Duration
+		wantN2View bool
+	}{
+		"hung":                          {"active", false, 0, time.Hour, 500 * ms, false},
+		"cut off from its peer only":    {"active", false, 0, 400 * ms, 400 * ms, true},
+		"cut off, and the link is slow": {"active", false, 1000 * ms, 2200 * ms, 2200 * ms, true},
+		"slow but alive":                {"active", true, 0, 4000 * ms, 4000 * ms, true},
+		"down for a standby only":       {"standby", false, 0, 4000 * ms, 4000 * ms, true},
+	} {
+		for _, bases := range [][]string{{"http://n2", "http://n1"}, {"http://n1"}} {
+			synctest.Test(t, func(t *testing.T) {
+				c := newTestClient(t, 0, bases...)
+				c.http.Transport = delayedNodes{map[string]time.Duration{"n1": tt.n1, "n2": tt.n2}, tt.n1Role, tt.n2Alive}
+				want := tt.wantTook
+				if len(bases) == 1 { // n2 is asked after n1
+					want += tt.n1
+				}
+				began := time.Now()
+				survey, err := c.Survey(t.Context())
+				if err != nil {
+					t.Fatal(err)
+				}
+				if took := time.Since(began); took != want || (survey.ViewOf("n2") != nil) != tt.wantN2View || len(survey.Failures) > 0 {
+					t.Errorf("%s, with %v: took %v; view of n2: %v; failures: %v", name, bases, took, survey.ViewOf("n2"), survey.Failures)
+				}
+			})
+		}
+	}
+}
