@@ -48,6 +48,9 @@ func toErrorReply(err error) resp.Error {
 		kind = err.Error()
 	case refused && refusal.Code == wire.CodeUnavailable:
 		kind += ": " + refusal.Message // it names nodes, but no key
+	case refused && refusal.Code == wire.CodeBadArgument:
+		code = resp.CodeRefused
+		kind += ": " + refusal.Message // it names the limit, but no key or value
 	case refused && refusal.Code != wire.CodeLimit:
 		code = resp.CodeRefused
 	}

@@ -34,7 +34,7 @@ func TestRefusalsAreLoggedWithoutValues(t *testing.T) {
 		wantLine("database of its connection", "eval", `redis.pcall("select", 7)`, "0")
 		wantLine("as it would in Redis: ...", "eval", `redis.call("del", KEYS[1]) error(KEYS[1])`, "1", secret)
 		wantLine("cannot be overwritten", "set", secret, "other", "ex", "1")
-		wantLine("REFUSED holdfast: bad argument", "expire", secret, "900000")
+		wantLine("REFUSED holdfast: bad argument: lease: must be at most 24h, the server's maximum (HOLDFAST_MAX_LEASE)", "expire", secret, "900000")
 		wantLine("", "eval", `return redis.error_reply(ARGV[1])`, "0", "REFUSED "+secret)
 		wantLine("", "expire", secret, secret) // Redis rejects it too
 		wantLine("", "client", "maint_notifications", "on")
