@@ -33,6 +33,7 @@
 // or to one without a slot number.
 //
 // Invisible characters are shown as codes such as U+200B, which the browser's search does not match.
+// Leading, trailing and repeated spaces are shown as ␣.
 // Copying a key gives the original characters; for the codes, that needs JavaScript.
 //
 // # Folders and empty pages

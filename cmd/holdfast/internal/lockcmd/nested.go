@@ -87,6 +87,7 @@ func (h runHold) isRunAlive() bool {
 
 // isHeld reports whether c's cluster has the grant. It asks with an extension that changes no lease,
 // because a query would need the read scope. It waits through an outage, as the acquire would.
+// Under HOLDFAST_OWNER_ONLY, it sees the grant only if both auth tokens have the same name.
 func (h runHold) isHeld(ctx context.Context, c *client.Client) bool {
 	for {
 		_, err := c.ExtendAtLeast(ctx, h.key, h.token, time.Millisecond)
