@@ -90,8 +90,16 @@ func testWalkthrough(t *testing.T, exports string) {
 		if step.formsCluster() {
 			script.WriteString("expect_healthy\n")
 		}
+		if strings.Contains(step.commands, "> prometheus.token") {
+			script.WriteString("expect_metrics_only_with_a_token\n")
+		}
 		if strings.Contains(step.commands, "--renew") {
 			script.WriteString("expect_renewed_certificates\n")
+		}
+	}
+	for _, check := range []string{"expect_healthy", "expect_metrics_only_with_a_token", "expect_renewed_certificates"} {
+		if !strings.Contains(script.String(), check) {
+			t.Fatalf("no step of the page leads to %s", check)
 		}
 	}
 	writeFile(t, filepath.Join(dir, "page.sh"), script.String())

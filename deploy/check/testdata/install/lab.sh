@@ -101,6 +101,21 @@ expect_healthy() {
     done
 }
 
+# Every node serves its metrics to the scraper's token, and refuses a request without a token.
+expect_metrics_only_with_a_token() {
+    local folder=/srv/workstation/cluster n path url response
+    local get=(curl -sS --noproxy '*' --cacert "$folder/ca.crt")
+    for n in 1 2 3; do
+        url=https://$(host_of "$n"):7621
+        response=$("${get[@]}" -H "Authorization: Bearer $(<"$folder/prometheus.token")" "$url/metrics")
+        grep -q '^holdfast_build_info{.*} 1$' <<<"$response" || { echo "n$n serves no metrics: $response" >&2; exit 1; }
+        for path in /v1/locks /metrics; do
+            response=$("${get[@]}" -o /dev/null -w '%{http_code}' "$url$path")
+            [[ $response == 401 ]] || { echo "n$n responds to $path without a token with $response" >&2; exit 1; }
+        done
+    done
+}
+
 # Every node comes to serve the certificate that is in its folder, without a signal.
 expect_renewed_certificates() {
     for n in 1 2 3; do
