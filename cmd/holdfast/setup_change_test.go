@@ -66,6 +66,16 @@ func TestSetupAddsAndRemoves(t *testing.T) {
 	}
 }
 
+func TestSetupKeepsPortsInAdminEnv(t *testing.T) {
+	dir, _ := newSetup(t, setupNodes...)
+	editFolder(t, dir, `edit s/:7620/:8620/ n1/env n3/env`)
+	mustChangeFolder(t, dir, "--add n4=d.example")
+	const want = "export HOLDFAST_ADDRS='a.example:8620,10.0.0.2,[fd00::3]:8620,d.example:8620'\n"
+	if got := readTree(t, dir)["admin.env"].content; !strings.Contains(got, want) {
+		t.Errorf("admin.env:\n%s", got)
+	}
+}
+
 func TestSetupReplacesAMachine(t *testing.T) {
 	dir, _ := newSetup(t, setupNodes...)
 	editFolder(t, dir, "echo HOLDFAST_UI=off >>n1/env")

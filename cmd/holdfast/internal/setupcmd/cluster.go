@@ -3,6 +3,7 @@ package setupcmd
 import (
 	"crypto/rand"
 	"fmt"
+	"net"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -119,14 +120,18 @@ export HOLDFAST_AUTH_TOKEN_FILE=%s
 `
 
 func (c cluster) adminEnv() string {
-	return fmt.Sprintf(adminEnvFormat, addresses(c.nodes), quote(filepath.Join(c.dir, caCertFile)), quote(filepath.Join(c.dir, adminTokenFile)))
+	return fmt.Sprintf(adminEnvFormat, addresses(c.nodes, nil), quote(filepath.Join(c.dir, caCertFile)), quote(filepath.Join(c.dir, adminTokenFile)))
 }
 
-// addresses returns the value of HOLDFAST_ADDRS, for a shell.
-func addresses(nodes []node) string {
+// addresses returns the value of HOLDFAST_ADDRS, for a shell. listenAddrs has each node's HOLDFAST_NATIVE_ADDR by its name.
+func addresses(nodes []node, listenAddrs map[string]string) string {
 	var hosts []string
 	for _, n := range nodes {
-		hosts = append(hosts, n.bracketedHost())
+		host := n.bracketedHost()
+		if _, port, err := net.SplitHostPort(listenAddrs[n.name]); err == nil && port != "7620" {
+			host += ":" + port
+		}
+		hosts = append(hosts, host)
 	}
 	return quote(strings.Join(hosts, ","))
 }

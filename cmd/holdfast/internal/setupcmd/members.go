@@ -86,6 +86,9 @@ func (c memberChange) sharedNames(ca authority) (shared []string, err error) {
 	return shared, nil
 }
 
+// model returns the folder that new nodes copy.
+func (c memberChange) model() rollout.Config { return c.old.Nodes[c.old.Peers().Index(c.kept[0].name)] }
+
 // issue returns the folders of the new nodes, each a copy of the first kept node's with a key of its
 // own, and the keys and certificates to replace for the nodes with a new host.
 func (c memberChange) issue(ca authority, names []string, now time.Time) (created, replaced []file, err error) {
@@ -93,7 +96,6 @@ func (c memberChange) issue(ca authority, names []string, now time.Time) (create
 	if err != nil {
 		return nil, nil, err
 	}
-	model := c.old.Nodes[c.old.Peers().Index(c.kept[0].name)]
 	for _, n := range c.added {
 		pair, err := ca.newNodePair(n, slices.Concat(shared, names), now)
 		if err != nil {
@@ -103,7 +105,7 @@ func (c memberChange) issue(ca authority, names []string, now time.Time) (create
 			replaced = append(replaced, file{filepath.Join(n.name, nodeCertFile), pair.cert, public}, file{filepath.Join(n.name, nodeKeyFile), pair.key, private})
 			continue
 		}
-		content := model.With(rollout.NodeSetting, n.name).With(rollout.PeersSetting, c.peers.String()).Files
+		content := c.model().With(rollout.NodeSetting, n.name).With(rollout.PeersSetting, c.peers.String()).Files
 		content[nodeCertFile], content[nodeKeyFile] = pair.cert, pair.key
 		delete(content, tokensFile)
 		created = append(created, file{n.name, "", folder})
@@ -119,18 +121,22 @@ var addressesPattern = regexp.MustCompile(`(?m)^export HOLDFAST_ADDRS=.*$`)
 // write creates and replaces those files, changes the lists, and deletes the folders of the removed nodes.
 func (c memberChange) write(created, replaced []file) error {
 	var nodes []node
+	listenAddrs := map[string]string{}
 	for _, peer := range c.peers {
 		nodes = append(nodes, node{peer.Name, peer.Host})
+		config := c.model()
 		if i := c.old.Peers().Index(peer.Name); i >= 0 {
-			env := c.old.Nodes[i].With(rollout.PeersSetting, c.peers.String()).Files[rollout.EnvFile]
+			config = c.old.Nodes[i]
+			env := config.With(rollout.PeersSetting, c.peers.String()).Files[rollout.EnvFile]
 			replaced = append(replaced, file{filepath.Join(peer.Name, rollout.EnvFile), env, private})
 		}
+		listenAddrs[peer.Name] = config.Settings["HOLDFAST_NATIVE_ADDR"]
 	}
 	adminEnv, err := clusterdir.ReadFile(c.dir, adminEnvFile)
 	if err != nil {
 		return err
 	}
-	replaced = append(replaced, file{adminEnvFile, addressesPattern.ReplaceAllLiteralString(adminEnv, "export HOLDFAST_ADDRS="+addresses(nodes)), private})
+	replaced = append(replaced, file{adminEnvFile, addressesPattern.ReplaceAllLiteralString(adminEnv, "export HOLDFAST_ADDRS="+addresses(nodes, listenAddrs)), private})
 	if err := createAll(c.dir, created); err != nil {
 		return err
 	}
