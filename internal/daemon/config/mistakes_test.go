@@ -1,6 +1,7 @@
 package config
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"os"
 	"strings"
@@ -22,13 +23,25 @@ func TestFullAccessTokenIsNotALimitedOne(t *testing.T) {
 	for _, c := range []struct {
 		scope    string
 		prefixes []string
-		refused  bool
-	}{{"read", nil, true}, {"operate", []string{"a/"}, true}, {"operate", nil, false}} {
+		want     string
+	}{
+		{"read", nil, `limited token "viewer"`}, {"operate", []string{"a/"}, `limited token "viewer"`},
+		{"operate", nil, "gives full access"}, // otherwise it would outlast its revocation
+	} {
 		token, entry, _ := auth.New("viewer", []string{c.scope}, c.prefixes)
 		s := loadEnv(t, "HOLDFAST_TOKENS_FILE="+writeTempFile(t, entry), "HOLDFAST_AUTH_TOKEN_FILE="+writeTempFile(t, token))
-		if got := report(s); (len(s.Problems) > 0) != c.refused || strings.Contains(got, `limited token "viewer"`) != c.refused || len(s.Warnings) > 0 {
+		if got := report(s); len(s.Problems) != 1 || !strings.Contains(got, c.want) || len(s.Warnings) > 0 {
 			t.Errorf("%+v: %q, %q", c, s.Problems, s.Warnings)
 		}
+	}
+}
+
+// An operator may list the hash of the single token while clients move to tokens of their own.
+func TestSingleTokenMayBeListed(t *testing.T) {
+	const token = "a-token-of-the-operator-s-own-choice"
+	entry := fmt.Sprintf(`{"name":"all","sha256":"%x","scopes":["operate"]}`, sha256.Sum256([]byte(token)))
+	if s := loadEnv(t, "HOLDFAST_TOKENS_FILE="+writeTempFile(t, entry), "HOLDFAST_AUTH_TOKEN="+token); len(s.Problems) > 0 {
+		t.Error(s.Problems)
 	}
 }
 

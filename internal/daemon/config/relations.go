@@ -4,7 +4,6 @@ import (
 	"net"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -106,9 +105,7 @@ func (s *Settings) checkTokens() {
 	} else if len(tokens) == 0 && s.TokensFile != "" {
 		s.addWarning("HOLDFAST_TOKENS_FILE", "%s has no tokens, so every client is denied", s.TokensFile)
 	}
-	shared := auth.HashOf([]byte(s.AuthToken))
-	listed := slices.ContainsFunc(tokens, func(t auth.Token) bool { return t.Hash == shared && t.Name != auth.SharedTokenName })
-	if err == nil && auth.LooksGenerated(string(s.AuthToken)) && !listed {
+	if err == nil && auth.LooksGenerated(string(s.AuthToken)) {
 		s.refuseAtStart("HOLDFAST_AUTH_TOKEN", GeneratedTokenWarning)
 	}
 	for _, t := range tokens {
