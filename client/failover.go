@@ -18,8 +18,11 @@ const (
 	// silenceBeforeProbing is how long a ping may be unanswered before the other nodes are probed.
 	// It exceeds most network delays and process pauses.
 	silenceBeforeProbing = 300 * time.Millisecond
-	// successorProbeInterval is how often they are probed while the silence lasts.
-	successorProbeInterval = 250 * time.Millisecond
+	// successorProbeInterval is how often they are probed while the silence lasts. A new active node
+	// does not announce itself, so this adds to a failover.
+	successorProbeInterval = 85 * time.Millisecond
+	// successorDialInterval is how often a load balancer gets a new connection meanwhile.
+	successorDialInterval = 250 * time.Millisecond
 )
 
 var errSuperseded = errors.New("another node or address serves")
@@ -57,7 +60,7 @@ func (c *Client) successorCandidates(n *conn, pingedAt instant, waiting bool) (o
 	if c.active != "" && c.active != n.nodeName() {
 		return nil, true
 	}
-	c.searchForNodesLocked(c.clock.now(), successorProbeInterval)
+	c.searchForNodesLocked(c.clock.now(), successorDialInterval)
 	for _, e := range c.endpoints {
 		switch {
 		case e.conn == nil || e.conn == n:

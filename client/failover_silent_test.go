@@ -47,6 +47,23 @@ func TestSilentFailoverIsDetectedQuickly(t *testing.T) {
 	}
 }
 
+// However long before the acquire the last response came, the grant follows the election by one probe interval at most.
+func TestAcquireFollowsTheElection(t *testing.T) {
+	for quiet := time.Duration(0); quiet < 1200*time.Millisecond; quiet += 50 * time.Millisecond {
+		inBubble(t, 3, func(h *harness) {
+			h.dial()
+			h.acquire("held")
+			time.Sleep(quiet)
+			h.partition(0)
+			began := time.Now()
+			waiting := h.startAcquire(h.Context(), "fresh")
+			h.failOverFrom(0, 1)
+			h.checkErr((<-waiting).err)
+			h.checkElapsed(began, time.Second, 110*time.Millisecond)
+		})
+	}
+}
+
 // A waiter moves to the new node just as quickly, although it expects no response.
 func TestSilentFailoverMovesWaiters(t *testing.T) {
 	for quiet := time.Duration(0); quiet < 3*time.Second; quiet += 350 * time.Millisecond {

@@ -14,6 +14,10 @@ import (
 // is replaced after a second: see failover.go.
 const acquirePingInterval = time.Second
 
+// firstPingDelay is the longest wait for the first of those pings. With silenceBeforeProbing, it has
+// the other nodes probed just after that second.
+const firstPingDelay = 750 * time.Millisecond
+
 // pingInterval is how often n is pinged during an acquire. The lease, and a bound lock's
 // bindingWindow, count from the last request that was answered before the grant.
 func (n *conn) pingInterval(sp *acquireSpec) time.Duration {

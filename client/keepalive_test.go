@@ -65,6 +65,18 @@ func TestIdleConnectionPingInterval(t *testing.T) {
 	})
 }
 
+// The first ping is early, so that the other nodes are probed as soon as one of them can be active.
+func TestOnlyTheFirstPingOfAWaitIsEarly(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial()
+		h.table().Take("jobs", time.Hour)
+		began := time.Now()
+		h.startAcquire(h.Context(), "jobs")
+		time.Sleep(3 * time.Second)
+		h.checkSentAt(wire.OpPing, began, 750, 1750, 2750)
+	})
+}
+
 // A ping from the node is a challenge, which is echoed at once on the same connection.
 func TestChallengeIsEchoed(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {

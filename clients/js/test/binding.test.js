@@ -121,8 +121,8 @@ simulated("a bound lock that cannot be reattached is lost with its window, and r
   node.intercept("A", () => {}, Infinity);
   link.destroy();
   await sleep(20_000);
-  assertLost("disconnected", 5000);
-  assertTimes(node.requests("R"), start, [5000]);
+  assertLost("disconnected", 4750);
+  assertTimes(node.requests("R"), start, [4750]);
   assertTimes(node.requests("A"), start, [0, 1500, 2500, 3500, 4500]);
 });
 
@@ -236,7 +236,7 @@ simulated("a confirmation after the loss does not revive a bound lock", {}, asyn
   await sleep(4000);
   for (const request of node.requests("A").slice(1)) node.answer(request);
   await sleep(10_000);
-  assertLost("disconnected", 5000);
+  assertLost("disconnected", 4750);
   assert.deepEqual([lock.held, node.released], [false, [1]]);
 });
 

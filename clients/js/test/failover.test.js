@@ -191,6 +191,23 @@ for (const [name, network, frozen, limitMs] of [
   }));
 }
 
+for (let quietMs = 0; quietMs < 1200; quietMs += 50) {
+  test(`an acquire follows the election, ${quietMs} ms after the last response`, () => simulate({}, async () => {
+    const cluster = new Cluster((host) => DIRECT[host]);
+    const client = new Client(Object.keys(DIRECT));
+    try {
+      await client.acquire("held");
+      await sleep(quietMs);
+      const elected = cluster.failFirst("silent").then(() => performance.now()); // virtual time
+      await client.acquire("fresh");
+      const lagMs = performance.now() - await elected;
+      assert.ok(lagMs < 110, `${lagMs} ms later`);
+    } finally {
+      await client.close();
+    }
+  }));
+}
+
 test("a frozen relay behind a balancer is left", () => simulate({}, async () => {
   const cluster = new Cluster((host) => (host === "192.0.2.100" ? "n1" : undefined));
   const client = new Client(["192.0.2.100"]);

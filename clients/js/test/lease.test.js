@@ -12,7 +12,7 @@ simulated("a lease counts from the sending of its acquire", {}, async (client, n
 });
 
 simulated("a lease after a wait counts from the last ping that was answered", {}, async (client, node) => {
-  node.delay("A", 20_700);
+  node.delay("A", 20_450); // the last ping is at 19,750
   assertAbout((await client.acquire("jobs", { leaseMs: 10_000 })).remainingMs, 9300);
 });
 

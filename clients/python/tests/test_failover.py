@@ -210,6 +210,20 @@ class Failover(SimulatedTest):
             self.assertTrue(await client.lock(f"jobs/{i}").acquire())
         return self.now - began
 
+    async def test_an_acquire_follows_the_election(self) -> None:
+        routes = {f"10.0.0.{i}:7620": f"n{i}" for i in (1, 2, 3)}
+        for quiet_ms in range(0, 1200, 50):
+            with self.subTest(quiet_ms=quiet_ms):
+                client = self.start(list(routes), routes.get)
+                await client.lock("held").acquire()
+                await asyncio.sleep(quiet_ms / 1000)
+                self.silent.add("n1")
+                elected = self.now + 1
+                asyncio.get_running_loop().call_at(elected, setattr, self, "active", "n2")
+                self.assertTrue(await client.lock("fresh").acquire())
+                self.assertLess(self.now - elected, 0.11)  # virtual time
+                await client.close()
+
     async def test_a_frozen_relay_delays_no_request(self) -> None:
         self.assert_about(await self.time_six_locks(await self.freeze_route("10.0.0", 2)), 0)
 

@@ -14,7 +14,7 @@ from simulated import Request, WatchedTest
 
 class Start(WatchedTest):
     async def test_counts_from_the_acquire_or_the_last_answered_ping(self) -> None:
-        for wait in 0.7, 20.7:
+        for wait in 0.7, 20.45:  # the last ping is at 19.75 s
             with self.subTest(wait=wait):
                 node = await self.watch(lease=10)
                 node.delay("A", wait)

@@ -17,6 +17,7 @@ final class Discovery {
     private static final byte[] PROBE_KEY = "holdfast-ready".getBytes(UTF_8);
     private static final long FIRST_PAUSE = 30 * MILLI;
     private static final long MAX_PAUSE = 200 * MILLI;
+    private static final long SILENT_PAUSE = 50 * MILLI; // the longest while a connection is silent, because it adds to a failover
     private static final long LONG_OUTAGE = 10 * SECOND; // after which it polls once a second
     private static final int MAX_MEMBERS = 64;
 
@@ -133,7 +134,7 @@ final class Discovery {
         boolean longOutage = now - since >= LONG_OUTAGE;
         if (now >= nextProbes) {
             nextProbes = now + Time.jitter(pause);
-            pause = Math.min(2 * pause, longOutage ? SECOND : MAX_PAUSE);
+            pause = Math.min(2 * pause, longOutage ? SECOND : maxPause());
             probeAll();
         }
         if (now >= nextDials) {
@@ -147,6 +148,10 @@ final class Discovery {
             unreachedTarget = false;
         }
         return Math.min(nextProbes, nextDials) - now;
+    }
+
+    private long maxPause() {
+        return pool.connections.stream().anyMatch(Connection::isSilent) ? SILENT_PAUSE : MAX_PAUSE;
     }
 
     private void probeAll() {

@@ -1,0 +1,71 @@
+package holdfast;
+
+import static holdfast.Time.MILLI;
+import static holdfast.Time.SECOND;
+import static holdfast.testing.Cluster.await;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** What a client does while the active node does not respond. */
+@Timeout(value = 90, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+class SilenceTest {
+    private static final Duration LONG = Duration.ofMinutes(1);
+
+    private ScriptedNode active;
+    private ScriptedNode standby;
+    private Holdfast client;
+    private Core core;
+
+    @BeforeEach
+    void connect() throws Exception {
+        active = new ScriptedNode("n1", "127.0.0.1", 0, "");
+        standby = new ScriptedNode("n2", "127.0.0.1", 0, "");
+        standby.redirect = "";
+        client = Holdfast.builder().addresses("127.0.0.1:" + active.port(), "127.0.0.1:" + standby.port()).ping(LONG, LONG).build();
+        core = client.acquire("first").hold.core;
+        active.withholds = true;
+    }
+
+    @AfterEach
+    void disconnect() throws Exception {
+        client.close();
+        active.close();
+        standby.close();
+    }
+
+    private <T> T onLoop(Supplier<T> task) {
+        return CompletableFuture.supplyAsync(task, core.loop::execute).join();
+    }
+
+    @Test
+    void onlyTheFirstPingOfAWaitIsEarly() {
+        Connection connection = onLoop(core.pool::pick);
+        long first = onLoop(() -> {
+            new Acquire(core, "jobs", new Spec().forAcquire()).start();
+            return connection.pingInterval();
+        });
+        assertEquals(800 * MILLI, first);
+        await("the usual interval", () -> onLoop(connection::pingInterval) == SECOND);
+    }
+
+    @Test
+    void probesDoNotBackOffWhileTheActiveNodeIsSilent() {
+        active.pongs = false;
+        new Acquire(core, "jobs", new Spec().forAcquire()).submit();
+        await("the silence", () -> !onLoop(core.pool::isHealthy));
+        for (int i = 0; i < 10; i++) {
+            int probes = standby.redirects.get();
+            await("a probe", () -> standby.redirects.get() > probes);
+            long untilNext = onLoop(() -> core.pool.discovery.poll(true));
+            assertTrue(untilNext <= 60 * MILLI, untilNext + " ns");
+        }
+    }
+}
