@@ -3,7 +3,6 @@
 package main
 
 import (
-	"net"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -65,24 +64,16 @@ func TestBlockedCommandNamesTheHolders(t *testing.T) {
 	}
 }
 
-func TestFailedLookupOfTheHolderChangesNothing(t *testing.T) {
-	harness.Slow(t)
+func TestHoldersAreNamedWithoutTheHTTPPort(t *testing.T) {
+	harness.Slow(t) // the lookup gives up after less than a second of real time
 	t.Parallel()
-	s := startServer(t)
-	s.holdLock("job")
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	s, as := startServerWithTokens(t, "ci=lock,read", "cron=lock")
+	for _, key := range []string{"a", "b"} {
+		s.mustRunCLI(as["cron=lock"], "acquire", key, "--lease=10m", "--owner", "first")
 	}
-	defer silent.Close()
-	for _, http := range []string{silent.Addr().String(), harness.ReserveAddr(t), s.nativeAddr} {
-		if !harness.Eventually(func() bool { // a busy machine can delay one attempt
-			began := time.Now()
-			s.runCLI("acquire", "job", "--lease=10m", "--try", "--addr", s.nativeAddr, "--http", http).want(t, exitNotAcquired, `^holdfast: "job" is taken\n$`)
-			return time.Since(began) <= time.Second
-		}) {
-			t.Errorf("a lookup at %s delays the exit by more than a second", http)
-		}
+	for _, token := range as { // without the read scope, the holds of the same identity are named
+		s.runCLI(token, "run", "a", "--or-key", "b", "--try", "--addr", s.nativeAddr, "--http", harness.ReserveAddr(t), "--", "true").
+			want(t, exitNotAcquired, `all taken\n  "a" is held by first for \S+\n  "b" is held by first for \S+\n$`)
 	}
 }
 

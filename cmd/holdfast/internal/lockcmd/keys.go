@@ -50,8 +50,9 @@ func (ks Keys) notGranted(wait time.Duration) string {
 
 // takenError means that other clients had the keys throughout a wait.
 type takenError struct {
-	keys Keys
-	wait time.Duration
+	keys    Keys
+	wait    time.Duration
+	mayRead bool // the auth token is known to have the read scope
 }
 
 func (e *takenError) Error() string { return e.keys.notGranted(e.wait) }
