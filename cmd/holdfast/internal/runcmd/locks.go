@@ -78,8 +78,11 @@ func (r *runner) release(ctx context.Context, l runLock) (notHeld error) {
 
 // abandon releases the locks if the command could not be started.
 func (r *runner) abandon(ctx context.Context) {
+	var unused sync.WaitGroup
+	unused.Go(func() { r.releaseUnused(ctx, r.ahead.locks) })
 	r.locks.each(func(l runLock) error {
 		l.extender.stop()
 		return lockcmd.ReleaseLock(ctx, r.app, l.Lock)
 	})
+	unused.Wait()
 }

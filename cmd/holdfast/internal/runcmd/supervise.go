@@ -20,9 +20,10 @@ import (
 type runner struct {
 	app               *cli.App
 	flags             *runFlags
-	environ           []string        // see App.JobEnviron
-	keys              []string        // in the order given; with --or-key, only the granted one from then on
-	locks             runLocks        // in ascending order
+	environ           []string // see App.JobEnviron
+	keys              []string // in the order given; with --or-key, only the granted one from then on
+	locks             runLocks // in ascending order
+	ahead             lookahead
 	lost              context.Context // ends when the first lock ends
 	reportLoss        context.CancelFunc
 	losses            chan error // receives why each lock has ended; has room for all
