@@ -14,6 +14,7 @@ import (
 func (a *acquisition) abandon(n *conn, cl *call) bool {
 	d, now := a.newCleanup(), a.c.clock.now()
 	d.conn, d.callID = n, cl.id
+	d.pendingConn, d.pendingSince = n, now
 	d.state.AcquirePending = true
 	if !n.withdraw(cl, d, now) {
 		d.markDone()

@@ -74,7 +74,7 @@ func TestCancelByTheServersClock(t *testing.T) {
 }
 
 // The connection never responds. WithWait still ends the wait, and the acquire is withdrawn over
-// the other connection.
+// the other connection at the ping timeout.
 func TestCancelWithoutResponse(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
 		h.dial()
@@ -94,7 +94,7 @@ func TestCancelWithoutResponse(t *testing.T) {
 		if h.table().Holder("jobs") == 0 {
 			h.Fatal("the test is worthless")
 		}
-		time.Sleep(tryTimeout)
+		time.Sleep(time.Until(began.Add(firstPingDelay + h.client.cfg.pingTimeout)))
 		h.checkAllFree("jobs")
 	})
 }

@@ -73,6 +73,11 @@ export class Trip {
   unsure = false;
   /** How long each try waits for its response; 0 = TRY_MS, doubling. */
   tryMs = 0;
+  /**
+   * It is a cleanup, which is not repeated until a later request has overtaken it. There may be thousands, and their repeats
+   * would keep a slow link from catching up.
+   */
+  waitsForBacklog = false;
   /** Called before each try. It may throw. */
   guard = () => {};
 
@@ -346,15 +351,15 @@ export class Trip {
    * heard.
    *
    * @param {Connection} connection
-   * @param {Call} call just sent; its `settle` gets the outcome, however late that is
+   * @param {Call} call just sent or cancelled; its `settle` gets the outcome, however late that is
    * @param {number} [waitMs] how long the node may keep it
    * @returns {Promise<import("./wire.js").Reply | Retry>}
    */
   async response(connection, call, waitMs = 0) {
     const { settle, sent } = call;
-    const ms = Math.min(waitMs + (this.tryMs || TRY_MS * 2 ** Math.min(this.#late, 8)), Math.max(this.#leftMs, 0));
-    /** @type {Answer | symbol} */
-    const answer = await this.wait(ms, (done) => {
+    const since = now();
+    /** @type {(ms: number) => Promise<Answer | symbol>} */
+    const answerWithin = (ms) => this.wait(Math.min(ms, Math.max(this.#leftMs, 0)), (done) => {
       /** @param {Answer} answer */
       const settleBoth = (answer) => {
         done(answer);
@@ -363,6 +368,11 @@ export class Trip {
       call.settle = settleBoth; // not assigned directly: see `wait`
       return () => void (call.settle = settle);
     });
+    let answer = await answerWithin(waitMs + (this.tryMs || TRY_MS * 2 ** Math.min(this.#late, 8)));
+    while (answer === LATE && this.waitsForBacklog && this.#leftMs > 0 && connection.isInBacklog(call, since)) {
+      connection.doubt(); // a dead connection ends at the ping timeout
+      answer = await answerWithin(TRY_MS);
+    }
     if (typeof answer === "symbol") {
       this.unsure = true;
       this.check();

@@ -105,3 +105,46 @@ simulated("close starts no withdrawal", {}, async (client, node) => {
   await sleep(6000);
   assert.deepEqual(abandoned, []);
 });
+
+const PATIENT = { pingTimeoutMs: 60_000 };
+
+// For 3.5 s, the connection of a background release or an aborted acquire delivers no response.
+for (const op of "RA") {
+  for (const [ending, wanted] of Object.entries({ slow: 1, dropped: 2, unavailable: 2 })) {
+    simulated(`a cleanup is repeated only after a failure: ${op}, ${ending}`, PATIENT, async (client, node) => {
+      node.hook = () => true;
+      await abort((signal) => client.acquire("jobs", { signal }));
+      if (op === "R") ACTIONS.granted(node.requests("A")[0]);
+      await sleep(3500);
+      assert.deepEqual([node.requests(op).length, node.requests("C").length], [1, 1]);
+      node.hook = () => false;
+      (ACTIONS[ending] ?? ((request) => node.answer(request)))(node.requests(op)[0]);
+      await sleep(1000);
+      assert.deepEqual([node.requests(op).length, new Set(node.released)], [wanted, new Set([1])]);
+    });
+  }
+}
+
+for (const droppedAfterMs of [4900, 8000]) {
+  simulated(`the retry time counts from the end of the acquire, after ${droppedAfterMs} ms`, PATIENT, async (client, node) => {
+    node.hook = () => true;
+    await abort((signal) => client.acquire("jobs", { signal }));
+    await sleep(droppedAfterMs);
+    assert.equal(withdrawals(node), 0);
+    script(node, [], ["unavailable", "unavailable"]);
+    ACTIONS.dropped(node.requests("A")[0]);
+    await sleep(2000);
+    assert.deepEqual(node.released, [FOUND]);
+  });
+}
+
+simulated("a cleanup leaves a dead connection in time", {}, async (client, node) => {
+  node.intercept("A");
+  await abort((signal) => client.acquire("jobs", { signal }));
+  await sleep(800); // past the acquire's ping
+  node.intercept("R", ({ link }) => (link.muted = true));
+  const start = performance.now();
+  ACTIONS.granted(node.requests("A")[0]);
+  await sleep(10_000);
+  assert.deepEqual(node.requests("R").map(({ at }) => at - start < 4100), [true, true]);
+});

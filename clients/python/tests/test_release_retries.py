@@ -150,10 +150,11 @@ class Cancel(WatchedTest):
         self.assertEqual(node.released, [1])
 
     async def test_wait_ends_without_a_response_and_is_withdrawn_over_the_other_connection(self) -> None:
-        node = await self.watch()
+        client, node = await self.connect()  # with the usual ping timeout, which ends the silent connection
         node.intercept("A", lambda request: setattr(request.link, "muted", True))
-        self.assertFalse(await self.lock.acquire(wait=0.5))
-        self.assert_about(self.now - self.start, 1.5)
+        began = self.now
+        self.assertFalse(await client.lock("jobs").acquire(wait=0.5))
+        self.assert_about(self.now - began, 1.5)
         await asyncio.sleep(5)
         silent = node.requests("A")[0].link
         self.assertIn(TRY_AND_RETRY, [request.flags for request in node.requests("A") if request.link is not silent])

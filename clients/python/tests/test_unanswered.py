@@ -121,3 +121,46 @@ class Withdrawals(WatchedTest):
         script(node, "granted", "dropped", "taken", withdrawal=lambda request: loop.call_later(0.1, request.grant, FOUND))
         self.assertFalse(await self.client.lock_all(["a", "b"], wait=0).acquire())
         self.assertEqual(node.released, [1, FOUND])
+
+
+class SlowLink(WatchedTest):
+    async def test_a_cleanup_is_repeated_only_after_a_failure(self) -> None:
+        """For 3.5 s, the connection of a background release or a cancelled acquire delivers no response."""
+        for op, (ending, wanted) in itertools.product("RA", {"slow": 1, "dropped": 2, "unavailable": 2}.items()):
+            with self.subTest(op=op, ending=ending):
+                node = await self.watch()
+                node.intercept("A")
+                call = asyncio.create_task(self.lock.acquire())
+                await asyncio.sleep(2)
+                call.cancel()
+                await asyncio.sleep(0)
+                node.hook = lambda _: True
+                if op == "R":
+                    node.requests("A")[0].grant(1)
+                await asyncio.sleep(3.5)
+                [request] = node.requests(op)
+                node.hook = lambda _: False
+                ACTIONS.get(ending, node.answer)(request)
+                await asyncio.sleep(1)
+                self.assertEqual((len(node.requests(op)), set(node.released)), (wanted, {1}))
+
+    async def test_the_retry_time_counts_from_the_end_of_the_acquire(self) -> None:
+        node = await self.watch()
+        node.hook = lambda _: True
+        await self.give_up(self.lock.acquire())
+        await asyncio.sleep(4.9)
+        script(node, withdrawal=lambda request: asyncio.get_running_loop().call_later(0.5, request.grant, FOUND))
+        ACTIONS["dropped"](node.requests("A")[0])
+        await asyncio.sleep(2)
+        self.assertEqual((node.released, [event.kind for _, event in self.events].count("abandoned")), ([FOUND], 0))
+
+    async def test_a_dead_connection_is_left_in_time(self) -> None:
+        client, node = await self.connect()
+        lock = client.lock("jobs", lease=3600)
+        await lock.acquire()
+        await asyncio.sleep(1)  # past the acquire's ping
+        node.intercept("R", lambda request: setattr(request.link, "muted", True))
+        began = self.now
+        lock._latest.granted.abandon()
+        await asyncio.sleep(10)
+        self.assert_times(node.requests("R"), began, [0, 4.02])

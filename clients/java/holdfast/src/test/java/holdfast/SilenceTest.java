@@ -13,6 +13,8 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** What a client does while the active node does not respond. */
 @Timeout(value = 90, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
@@ -67,5 +69,26 @@ class SilenceTest {
             long untilNext = onLoop(() -> core.pool.discovery.poll(true));
             assertTrue(untilNext <= 60 * MILLI, untilNext + " ns");
         }
+    }
+
+    /** The scripted node withholds its response to an acquire, and so to a lookup. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void withdrawalIsRepeatedOnlyAfterADrop(boolean dropped) throws Exception {
+        active.pongs = false;
+        CompletableFuture<Grant> acquire = client.acquireAsync("jobs", LockOptions.defaults().autoExtend());
+        await("the acquire", () -> active.withheld.size() == 1);
+        acquire.cancel(true);
+        await("the silence", () -> !onLoop(core.pool::isHealthy));
+        int probes = standby.redirects.get();
+        await("well over a second of probes", () -> standby.redirects.get() >= probes + 40);
+        assertEquals(1, active.withheld.size());
+        if (dropped) {
+            active.cut();
+            await("the lookup", () -> active.withheld.size() == 2);
+            active.withheld.remove();
+        }
+        active.withheld.remove().call();
+        await("the release of the grant", () -> active.releases.get() == 1);
     }
 }
