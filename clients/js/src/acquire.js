@@ -11,7 +11,7 @@ import { BOUND, CONTENDED, RESIZE, RETRY, SHARED, TRY, VALUE, WEIGHT } from "./w
 /** @typedef {import("./wire.js").Request} Request */
 
 /** How much later than the end of the wait the server's word of it may come. */
-const ANSWER_MS = 1000;
+export const ANSWER_MS = 1000;
 
 /**
  * How long a grant waits for the notice that a conflicting lock was lost. The notice has the reason, and the grant may have

@@ -1,6 +1,6 @@
 // Locks on several keys, acquired and released as one.
 
-import { acquire } from "./acquire.js";
+import { acquire, ANSWER_MS } from "./acquire.js";
 import { afterRunning, runningTime } from "./clock.js";
 import { HoldfastError } from "./errors.js";
 import { Lock } from "./lock.js";
@@ -12,6 +12,9 @@ import { invalid, readAcquireOptions } from "./options.js";
 
 /** How long an aborted call still waits for its keys to be released. */
 const ABORTED_MS = 1000;
+
+/** How many keys are tried together. */
+const MAX_AHEAD = 256;
 
 /**
  * Acquires all of the keys or none. While it waits for one it holds only earlier ones, so no cycle can form.
@@ -61,13 +64,20 @@ async function gather(core, orders, deadline) {
   const signal = orders[0]?.signal;
   const abandon = () => {
     for (const hold of holds.values()) hold.abandon();
-    const keys = new Set(orders.slice(0, holds.size + 1).map(({ key }) => key));
+    const keys = new Set(orders.map(({ key }) => key));
     return awaitRollback(core.awaitCleanup(keys), signal);
   };
   try {
-    for (const order of orders) {
+    for (let ahead = MAX_AHEAD; holds.size < orders.length;) {
+      const order = orders[holds.size];
       const waitMs = Math.max(Math.ceil(deadline - runningTime()), 0);
-      holds.set(order, await acquire(core, { ...order, waitMs, gathering: true, onLost: undefined }));
+      holds.set(order, await take(core, { ...order, waitMs }));
+      const later = orders.slice(holds.size, holds.size + ahead);
+      // Two calls that cannot wait could each take one of the keys, and both fail.
+      if (later.length < 2 || runningTime() >= deadline) continue;
+      const kept = await tryTogether(core, later, deadline);
+      kept.forEach((hold, i) => holds.set(later[i], hold));
+      ahead = Math.min(2 * kept.length + 2, MAX_AHEAD); // under contention, most of a large batch is released again
     }
   } catch (error) {
     await abandon();
@@ -80,6 +90,41 @@ async function gather(core, orders, deadline) {
   }
   for (const [order, hold] of holds) hold.adopt(order);
   return holds;
+}
+
+/**
+ * @param {Core} core
+ * @param {Order} order
+ */
+function take(core, order) {
+  return acquire(core, { ...order, gathering: true, onLost: undefined });
+}
+
+/**
+ * Returns the locks before the first key that it does not get. That one is then asked for alone, which reports any error.
+ *
+ * @param {Core} core
+ * @param {Order[]} orders
+ * @param {number} deadline
+ * @returns {Promise<Hold[]>}
+ */
+async function tryTogether(core, orders, deadline) {
+  const { signal } = orders[0];
+  signal?.throwIfAborted();
+  const stoppers = orders.map(() => new AbortController()); // Node warns of a signal with many listeners
+  const stop = () => stoppers.forEach((stopper) => stopper.abort());
+  const stopTimer = afterRunning(deadline + ANSWER_MS - runningTime(), stop);
+  signal?.addEventListener("abort", stop);
+  const tries = await Promise.all(orders.map((order, i) => take(core, { ...order, waitMs: 0, signal: stoppers[i].signal }).catch(() => null)));
+  signal?.removeEventListener("abort", stop);
+  stopTimer();
+  const stopped = stoppers[0].signal.aborted;
+  const kept = stopped ? 0 : [...tries, null].indexOf(null);
+  for (const hold of tries.slice(kept)) hold?.abandon();
+  if (!stopped) return /** @type {Hold[]} */ (tries.slice(0, kept));
+  signal?.throwIfAborted();
+  const cause = new HoldfastError("NO_ACTIVE", "no active node: no response");
+  throw new HoldfastError("NOT_ACQUIRED", `keys not acquired within the wait: ${cause.message}`, { cause });
 }
 
 /**

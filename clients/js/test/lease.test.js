@@ -180,7 +180,9 @@ simulated("a failed acquireAll releases the keys that it still holds, and no oth
   const failed = assert.rejects(client.acquireAll(["a", "b", "c"]), { code: "NOT_ACQUIRED" });
   await sleep(10);
   node.links[0].pushLoss(1, "F");
-  node.requests("A")[2].reply("C");
+  node.requests("A")[2].reply("T"); // to the try
+  await sleep(10);
+  node.requests("A")[3].reply("C");
   await failed;
   assert.deepEqual([node.released, client.status().held], [[2], 0]);
 });

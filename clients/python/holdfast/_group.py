@@ -6,13 +6,14 @@ import asyncio
 from collections.abc import Awaitable, Iterable, Sequence
 
 from . import _errors
-from ._attempt import Attempt
+from ._attempt import ANSWER_TIME, Attempt
 from ._config import Wish
 from ._core import Cleanup, Core
 from ._hold import Hold, Owner
 from ._waiting import now
 
 CANCELLED_CLEANUP_TIME = 1.0  # how long a cancelled acquire waits for its releases
+MAX_AHEAD = 256  # keys that are tried together
 
 
 def ordered(keys: Iterable[str]) -> list[str]:
@@ -56,20 +57,51 @@ class Group:
         return self
 
     async def _acquire_each(self, wishes: Sequence[Wish], deadline: float | None) -> None:
+        ahead = MAX_AHEAD
         while len(self._holds) < len(wishes):
             left = None if deadline is None else round(max(deadline - now(), 0), 3)
-            attempt = Attempt(self.core, wishes[len(self._holds)], left, self)
-            try:
-                hold = await attempt.run()
-            finally:
-                self._cleanups.append(attempt.cleanup)
-            self._holds.append(hold)
-            hold.set_auto_extend(True)
+            self._holds.append(await self._take(wishes[len(self._holds)], left))
+            later = wishes[len(self._holds):len(self._holds) + ahead]
+            # Two calls that cannot wait could each take one of the keys, and both fail.
+            if len(later) > 1 and (deadline is None or now() < deadline):
+                kept = await self._try_together(later, deadline)
+                ahead = min(2 * kept + 2, MAX_AHEAD)  # under contention, most of a large batch is released again
             if len(self._holds) == len(wishes) and not self.held:
                 if left == 0:
                     raise _errors.NotAcquiredError("keys not acquired: one was lost before the last was granted")
                 self.abandon()
                 self._holds = []
+
+    async def _take(self, wish: Wish, wait: float | None) -> Hold:
+        attempt = Attempt(self.core, wish, wait, self)
+        try:
+            hold = await attempt.run()
+        finally:
+            self._cleanups.append(attempt.cleanup)
+        hold.set_auto_extend(True)
+        return hold
+
+    async def _try_together(self, wishes: Sequence[Wish], deadline: float | None) -> int:
+        """Keeps the keys before the first that it does not get, and returns their number. That one is then asked for
+        alone, which reports any error."""
+        granted: dict[int, Hold] = {}
+
+        async def try_one(index: int, wish: Wish) -> None:
+            granted[index] = await self._take(wish._replace(blockers=(), enclosing=()), 0)  # they are for a wait
+
+        kept = 0
+        try:
+            async with asyncio.timeout(None if deadline is None else deadline + ANSWER_TIME - now()):
+                await asyncio.gather(*(try_one(*entry) for entry in enumerate(wishes)), return_exceptions=True)
+            while kept in granted:
+                self._holds.append(granted.pop(kept))
+                kept += 1
+        except TimeoutError:
+            outage = _errors.NoActiveError("no active node: no response")
+            raise _errors.NotAcquiredError(f"keys not acquired within the wait: {outage}") from outage
+        finally:
+            self._cleanups += [hold.abandon() for hold in granted.values()]
+        return kept
 
     async def _await_cleanup(self, timeout: float) -> None:
         """Waits for the background releases, unless no node is connected. They go on after the timeout."""

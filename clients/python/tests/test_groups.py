@@ -1,8 +1,9 @@
-"""A failed acquire of several keys waits for its releases, but not for ever."""
+"""An acquire of several keys needs few round trips. If it fails, it waits for its releases, but not for ever."""
 
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from unittest import mock
 
 import holdfast
@@ -89,3 +90,100 @@ class Rollback(SimulatedTest):
         await lock.acquire()
         await asyncio.sleep(0.01)
         self.assertEqual((lock.held, node.released), (True, [before["mail"]]))
+
+
+KEYS = [f"key/{i:03}" for i in range(300)]
+ROUND_TRIP = 0.1
+
+
+class Table:
+    """The locks of a node that responds after ROUND_TRIP. `taken` are another client's."""
+
+    def __init__(self, node: SimulatedNode, *taken: str) -> None:
+        self.held: set[str] = set()
+        self.taken = set(taken)
+        self.waiting: list[Request] = []
+        self.scripted: dict[str, Callable[[Request], object]] = {}  # by key: what happens to its requests instead
+        self._node = node
+        node.hook = lambda request: bool(asyncio.get_running_loop().call_later(ROUND_TRIP, self._execute, request))
+
+    def _execute(self, request: Request) -> None:
+        key = request.key.decode()
+        if key in self.scripted:
+            self.scripted[key](request)
+            return
+        if request.op == "A" and key in self.taken | self.held:
+            if request.flags & 1:
+                request.reply("T")
+            else:
+                self.waiting.append(request)
+            return
+        if request.op == "A":
+            self.held.add(key)
+            self._node.token += 1
+        elif request.op == "R":
+            self.held.discard(key)
+        elif request.op == "C" and self.waiting:
+            self.waiting.pop().reply("C")
+        self._node.answer(request)
+
+    def free(self) -> None:
+        self.taken.clear()
+        self._execute(self.waiting.pop())
+
+
+class Together(SimulatedTest):
+    async def test_round_trips_for_free_keys(self) -> None:
+        for count, wait, trips in (1, None, 1), (64, None, 2), (64, 60, 2), (300, None, 4), (5, 0, 5):
+            with self.subTest(count=count, wait=wait):
+                client, node = await self.connect()
+                table, lock, began = Table(node), client.lock_all(KEYS[:count]), self.now
+                self.assertTrue(await lock.acquire(wait=wait))
+                self.assertEqual(round((self.now - began) / ROUND_TRIP), trips)  # virtual time
+                self.assertEqual((list(lock.tokens), table.held), (KEYS[:count], set(KEYS[:count])))
+
+    async def test_only_earlier_keys_are_held_during_a_wait(self) -> None:
+        for taken in range(8):
+            with self.subTest(taken=taken):
+                client, node = await self.connect()
+                table, lock = Table(node, KEYS[taken]), client.lock_all(KEYS[:8])
+                task = asyncio.create_task(lock.acquire())
+                await asyncio.sleep(2)
+                self.assertEqual(table.held, set(KEYS[:taken]))
+                table.free()
+                self.assertTrue(await task)
+                self.assertEqual(table.held, set(KEYS[:8]))
+
+    async def test_a_cancelled_call_holds_nothing(self) -> None:
+        for delay in 0.05, 0.15, 0.2, 0.25, 0.35:
+            with self.subTest(delay=delay):
+                client, node = await self.connect()
+                table = Table(node, KEYS[4])
+                with self.assertRaises(TimeoutError):
+                    await asyncio.wait_for(client.lock_all(KEYS[:8]).acquire(), delay)
+                self.assertEqual((table.held, table.waiting), (set(), []))
+
+    async def test_a_refused_key_fails_the_call(self) -> None:
+        client, node = await self.connect()
+        table = Table(node)
+        table.scripted[KEYS[3]] = lambda request: request.refuse(7)
+        with self.assertRaises(holdfast.ServerError):
+            await client.lock_all(KEYS[:8]).acquire()
+        self.assertEqual(table.held, set())
+
+    async def test_the_wait_ends_while_later_keys_are_unanswered(self) -> None:
+        client, node = await self.connect()
+        table = Table(node)
+        table.scripted[KEYS[3]] = lambda request: asyncio.get_running_loop().call_later(1.5, request.reply, "T")
+        began = self.now
+        self.assertFalse(await client.lock_all(KEYS[:8]).acquire(wait=0.5))
+        self.assert_about(self.now - began, 1.7)  # when the last try has its response
+        self.assertEqual(table.held, set())
+
+    async def test_a_key_of_an_enclosing_block_is_refused(self) -> None:
+        client, node = await self.connect()
+        table = Table(node)
+        async with client.lock(KEYS[3]):
+            with self.assertRaisesRegex(RuntimeError, "not reentrant"):
+                await client.lock_all(KEYS[:8]).acquire()
+            self.assertEqual(table.held, {KEYS[3]})

@@ -163,7 +163,9 @@ class Groups(WatchedTest):
         await asyncio.sleep(0.01)
         node.links[0].push_loss(1, "F")
         await asyncio.sleep(0.01)
-        node.requests("A")[2].reply("C")
+        node.requests("A")[2].reply("T")  # to the try
+        await asyncio.sleep(0.01)
+        node.requests("A")[3].reply("C")
         with self.assertRaises(holdfast.NotAcquiredError):
             await acquiring
         self.assertEqual((node.released, self.client.status().held), ([2], 0))

@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
 
 /** Acquires a key. However it fails, it leaves neither a grant nor a queue position behind. */
 final class Acquire extends Call<Grant> {
-    private static final long WAIT_SLACK = SECOND; // for the node's own timeout to arrive
+    static final long WAIT_SLACK = SECOND; // for the node's own timeout to arrive
     private static final long CRASH_LOOP = 250 * MILLI;
     private static final long NOTICE_TIMEOUT = 100 * MILLI;
     static final String NOT_REENTRANT = "this thread already holds the key, and only a FencedLock reenters a FencedLock";
@@ -102,7 +102,7 @@ final class Acquire extends Call<Grant> {
             send(connection, frame);
         } else { // the lease will count from the last ping
             sendWaiting(connection, frame, Math.min(SECOND, leaseAt(connection) / 3), wait + WAIT_SLACK,
-                    () -> fail(unanswered(connection)));
+                    () -> fail(unanswered(connection.address + ": no response")));
         }
     }
 
@@ -228,8 +228,8 @@ final class Acquire extends Call<Grant> {
     }
 
     /** A node that does not end a wait is an outage: the key may be free. */
-    private NotAcquiredException unanswered(Connection connection) {
-        String outage = "no active node (" + connection.address + ": no response)";
+    NotAcquiredException unanswered(String detail) {
+        String outage = "no active node (" + detail + ")";
         NotAcquiredException error = notAcquired("not granted in time: " + outage);
         error.initCause(new NoActiveException(outage));
         return error;

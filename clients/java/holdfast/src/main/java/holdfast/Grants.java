@@ -18,6 +18,7 @@ import org.jspecify.annotations.Nullable;
 /** The grants of several keys, which are released together. */
 public final class Grants implements AutoCloseable, Iterable<Grant> {
     private static final int RETRIES_AFTER_LOSS = 3;
+    private static final int MAX_AHEAD = 256; // keys that are tried together
 
     private final Map<String, Grant> byKey = new HashMap<>();
     private final List<Grant> inOrder = new ArrayList<>(); // which can be walked without allocation
@@ -44,7 +45,7 @@ public final class Grants implements AutoCloseable, Iterable<Grant> {
                     return grants;
                 }
             } catch (HoldfastException e) {
-                grants.releaseAll();
+                releaseAll(grants.inOrder);
                 throw e;
             } catch (InterruptedException | RuntimeException | Error e) {
                 for (int i = 0; i < grants.inOrder.size(); i++) {
@@ -52,23 +53,71 @@ public final class Grants implements AutoCloseable, Iterable<Grant> {
                 }
                 throw e;
             }
-            grants.releaseAll();
+            releaseAll(grants.inOrder);
         }
         throw new NotAcquiredException("acquire " + sorted.size() + " keys: one was lost before the last was granted", false);
     }
 
     private void gather(Core core, List<String> keys, Spec spec, long deadline) throws InterruptedException {
-        for (String key : keys) {
-            Spec each = spec.copy();
-            each.maxWait = deadline >= FOREVER ? Spec.UNSET : Math.max(0, deadline - core.loop.now());
-            each.maxHold = spec.maxHold();
-            each.extendWhile = Spec.ALWAYS; // while it waits for later keys
-            new Acquire(core, key, each).run(inOrder::add);
+        int ahead = MAX_AHEAD;
+        while (inOrder.size() < keys.size()) {
+            long wait = deadline >= FOREVER ? Spec.UNSET : Math.max(0, deadline - core.loop.now());
+            new Acquire(core, keys.get(inOrder.size()), forOneKey(spec, wait)).run(inOrder::add);
+            int next = inOrder.size();
+            List<String> later = keys.subList(next, Math.min(next + ahead, keys.size()));
+            // Two calls that cannot wait could each take one of the keys, and both fail.
+            if (later.size() > 1 && core.loop.now() < deadline) {
+                tryTogether(core, later, forOneKey(spec, 0), deadline);
+                ahead = Math.min(2 * (inOrder.size() - next) + 2, MAX_AHEAD); // under contention, most of a large batch is released again
+            }
         }
         inOrder.forEach(grant -> byKey.put(grant.key(), grant));
         if (spec.extendWhile == null) {
             inOrder.forEach(grant -> grant.hold.stopAutoExtend());
         }
+    }
+
+    private static Spec forOneKey(Spec spec, long maxWait) {
+        Spec each = spec.copy();
+        each.maxWait = maxWait;
+        each.maxHold = spec.maxHold();
+        each.extendWhile = Spec.ALWAYS; // while it waits for later keys
+        return each;
+    }
+
+    /** Keeps the keys before the first that it does not get. That one is then asked for alone, which reports any error. */
+    private void tryTogether(Core core, List<String> keys, Spec spec, long deadline) throws InterruptedException {
+        List<Acquire> tries = keys.stream().map(key -> new Acquire(core, key, spec)).toList();
+        int kept = inOrder.size() + keys.size();
+        try {
+            tries.forEach(Acquire::submit);
+            for (Acquire attempt : tries) {
+                if (!collect(attempt, deadline)) {
+                    kept = Math.min(kept, inOrder.size());
+                }
+            }
+        } finally {
+            for (int i = 0; i < tries.size(); i++) {
+                tries.get(i).cancel();
+            }
+        }
+        List<Grant> surplus = inOrder.subList(kept, inOrder.size());
+        releaseAll(surplus);
+        surplus.clear();
+    }
+
+    /** Waits for a try, and adds its grant. Returns false if it has none. */
+    private boolean collect(Acquire attempt, long deadline) throws InterruptedException {
+        Parking.interruptibly(attempt.result, deadline >= FOREVER ? FOREVER : deadline + Acquire.WAIT_SLACK - attempt.core.loop.now());
+        if (!attempt.result.isDone()) {
+            throw attempt.unanswered("no response");
+        }
+        if (!attempt.hasSucceeded()) {
+            return false;
+        }
+        Grant grant = attempt.result.join();
+        inOrder.add(grant);
+        return attempt.receive(grant);
     }
 
     /** Returns the grant of one of the keys. */
@@ -94,15 +143,15 @@ public final class Grants implements AutoCloseable, Iterable<Grant> {
     /** Releases all of the locks, and then throws like {@link Grant#close}. A loss takes precedence over other errors. */
     @Override
     public void close() {
-        HoldfastException error = releaseAll();
+        HoldfastException error = releaseAll(inOrder);
         if (error != null) {
             throw error;
         }
     }
 
-    private @Nullable HoldfastException releaseAll() {
+    private static @Nullable HoldfastException releaseAll(List<Grant> grants) {
         HoldfastException error = null;
-        for (CompletableFuture<Boolean> release : startReleases()) {
+        for (CompletableFuture<Boolean> release : startReleases(grants)) {
             try {
                 Futures.join(release);
             } catch (HoldfastException e) {
@@ -112,12 +161,12 @@ public final class Grants implements AutoCloseable, Iterable<Grant> {
         return error;
     }
 
-    private List<CompletableFuture<Boolean>> startReleases() {
+    private static List<CompletableFuture<Boolean>> startReleases(List<Grant> grants) {
         try {
-            return inOrder.stream().map(grant -> grant.hold.releases.release(0)).toList();
+            return grants.stream().map(grant -> grant.hold.releases.release(0)).toList();
         } catch (VirtualMachineError e) {
-            for (int i = 0; i < inOrder.size(); i++) {
-                inOrder.get(i).hold.releases.abandon(0);
+            for (int i = 0; i < grants.size(); i++) {
+                grants.get(i).hold.releases.abandon(0);
             }
             throw e;
         }
