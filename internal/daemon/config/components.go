@@ -86,7 +86,7 @@ func (c *Config) LinkConfig() link.Config {
 	// leaves earlier if everything before it is acknowledged.
 	cfg := link.Config{Rank: replica.Rank(c.Peers.rank(c.Node)), Timeout: c.Suspicion.Duration(), Pace: 2 * time.Millisecond, Raft: c.Raft()}
 	if c.Replication == "ack" {
-		cfg.Pace = 200 * time.Microsecond
+		cfg.Pace = time.Millisecond // longer than a standby's fsync, so that on a LAN the acknowledgements set the pace
 	}
 	for _, p := range c.Peers {
 		cfg.Peers = append(cfg.Peers, link.Peer{Name: string(p.name), URL: string(p.url)})
