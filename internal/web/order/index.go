@@ -52,6 +52,7 @@ func (q *Query) NewIndex(walk Walk, page *Page, maxBytes int64) *Index {
 		return nil
 	}
 	slices.SortFunc(index.keys, func(a, b sortKey) int { return q.compare(&a, &b) })
+	index.keys = slices.CompactFunc(index.keys, func(a, b sortKey) bool { return bytes.Equal(a.key, b.key) }) // see Walk
 	return index
 }
 

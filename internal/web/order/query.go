@@ -30,7 +30,7 @@ func (p *Page) HasMore() bool { return p.First+len(p.Rows) < p.Total }
 
 // Walk calls visit for every row, as node.Rows.Each does. needsRow hints that most visits will call
 // KeySummary.Row. Rows should come in no particular order: sorted input can make every row displace
-// a candidate, which is the slowest case.
+// a candidate, which is the slowest case. A key that is removed and added again meanwhile may come twice.
 type Walk func(needsRow bool, visit func(summary *locks.KeySummary))
 
 // Run selects the page in one pass over the rows.
@@ -129,6 +129,8 @@ func (s *pageSelector) buildPage() Page {
 	for i := range p.Rows {
 		p.Rows[i] = s.candidates[s.indexes[i]].row
 	}
+	p.Rows = slices.CompactFunc(p.Rows, func(a, b locks.Row) bool { return a.Key == b.Key }) // see Walk
+	p.Total -= s.numCandidates - len(p.Rows)
 	if s.Backward {
 		slices.Reverse(p.Rows)
 		p.First = s.total - s.skipped - s.numCandidates
