@@ -1,6 +1,7 @@
 package logging
 
 import (
+	"bytes"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -61,6 +62,20 @@ func TestEveryLostAuditLineIsCounted(t *testing.T) {
 		logs.root.Info("resumed")
 		if dropped != 50 || !strings.Contains(r.String(), "lost=50\n") {
 			t.Errorf("%d dropped, and the log has %q", dropped, r)
+		}
+	})
+}
+
+func TestAuditLinesBeyondTheBacklogAreCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, logs := newFakeReader(t)
+		logs.output.writeAudit(bytes.Repeat([]byte{'x'}, maxBacklogBytes))
+		records, _ := numberedRecords(50)
+		dropped := logs.AuditWriter(t.Context())(slices.Values(records))
+		r.set(1000, nil)
+		logs.root.Info("resumed")
+		if dropped != 50 || !strings.Contains(r.String(), "lost=50\n") {
+			t.Errorf("%d dropped, and the log has %q", dropped, strings.TrimLeft(r.String(), "x"))
 		}
 	})
 }
