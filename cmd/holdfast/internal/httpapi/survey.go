@@ -123,8 +123,8 @@ func (s *Survey) fetchViews(ctx context.Context, c *Client, bases []url.URL) map
 		i := <-finished
 		at := slices.Index(pending, bases[i])
 		pending = slices.Delete(pending, at, at+1)
-		if s.active == nil && errs[i] == nil && found[i].IsActive() {
-			s.active, s.activeDelay = found[i], time.Since(began)
+		if errs[i] == nil {
+			s.noteActive(found[i], time.Since(began))
 		}
 	}
 	failed := map[url.URL]error{}
@@ -141,11 +141,19 @@ func (s *Survey) fetchViews(ctx context.Context, c *Client, bases []url.URL) map
 	return failed
 }
 
+// noteActive records nv if it is the first active node that has responded.
+func (s *Survey) noteActive(nv *NodeView, delay time.Duration) {
+	if s.active == nil && nv.IsActive() {
+		s.active, s.activeDelay = nv, delay
+	}
+}
+
 // fetchForwardedViews concurrently asks via for the missing views of the nodes that it reports alive.
 func (s *Survey) fetchForwardedViews(ctx context.Context, c *Client, via *NodeView) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	found := make([]*NodeView, len(via.View.Nodes))
+	began := time.Now()
 	var wg sync.WaitGroup
 	for i, node := range via.View.Nodes {
 		if node.Alive && s.ViewOf(node.Name) == nil {
@@ -156,6 +164,7 @@ func (s *Survey) fetchForwardedViews(ctx context.Context, c *Client, via *NodeVi
 	for _, nv := range found {
 		if nv != nil && s.ViewOf(nv.Name) == nil {
 			s.views = append(s.views, nv)
+			s.noteActive(nv, time.Since(began))
 		}
 	}
 }

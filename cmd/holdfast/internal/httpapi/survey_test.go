@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -69,4 +70,39 @@ func TestSurveyWaitsBrieflyForANodeThatIsDown(t *testing.T) {
 			})
 		}
 	}
+}
+
+// forwardingStandby is a transport to the standby n3, which forwards to the active n1. n2 hangs.
+type forwardingStandby struct{}
+
+func (forwardingStandby) RoundTrip(r *http.Request) (*http.Response, error) {
+	name := cmp.Or(r.Header.Get("Holdfast-Node"), r.URL.Hostname())
+	if name == "n2" {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	}
+	w := httptest.NewRecorder()
+	writeJSON(w, fmt.Sprintf(`{"cluster_id":"c","nodes":[
+		{"name":"n1","self":%t,"role":"active","alive":true,"addresses":{"http":["http://n1"]}},
+		{"name":"n2","role":"standby","alive":false,"addresses":{"http":["http://n2"]}},
+		{"name":"n3","self":%t,"role":"standby","alive":true,"addresses":{"http":["http://n3"]}}]}`,
+		name == "n1", name == "n3"))
+	res := w.Result()
+	res.Request = r
+	return res, nil
+}
+
+func TestSurveyThroughAStandbyWaitsBrieflyForANodeThatIsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestClient(t, 0, "http://n3")
+		c.http.Transport = forwardingStandby{}
+		began := time.Now()
+		survey, err := c.Survey(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(began); took != downGrace || survey.Best.Name != "n1" {
+			t.Errorf("took %v, with the view of %s", took, survey.Best.Name)
+		}
+	})
 }
