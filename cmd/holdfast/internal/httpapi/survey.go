@@ -118,7 +118,8 @@ func (s *Survey) fetchViews(ctx context.Context, c *Client, bases []url.URL) map
 	}
 	for pending := slices.Clone(bases); len(pending) > 0; {
 		if s.active != nil && s.active.reportsDown(pending...) {
-			defer time.AfterFunc(downGrace+2*s.activeDelay-time.Since(began), cancel).Stop()
+			grace := time.AfterFunc(downGrace+2*s.activeDelay-time.Since(began), cancel)
+			defer grace.Stop()
 		}
 		i := <-finished
 		at := slices.Index(pending, bases[i])
