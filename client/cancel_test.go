@@ -250,6 +250,23 @@ func TestCancelThatComesTooEarly(t *testing.T) {
 	})
 }
 
+// No lookup follows for a caller's ticket, so its second cancel does not wait for a slow link.
+func TestOwnTicketIsCancelledTwiceOnASlowLink(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial()
+		time.Sleep(time.Second)
+		h.nodes[0].SetHook(func(*fakeserver.Conn, *wire.Request) bool { return true })
+		ctx, cancel := context.WithCancel(h.Context())
+		waiting := h.startAcquire(ctx, "jobs", WithTicket([16]byte{1}), WithoutAutoExtend())
+		cancel()
+		<-waiting
+		time.Sleep(2 * recancelDelay)
+		if n := len(h.nodes[0].Requests(wire.OpCancel)); n != 2 {
+			h.Errorf("%d cancels, want 2", n)
+		}
+	})
+}
+
 // The cleanup repeats the acquire with its ticket, so the node answers the original with
 // "cancelled". That says nothing about the repeat, whose response is lost when the node crashes.
 func TestCancelWithLookupLostInFailover(t *testing.T) {

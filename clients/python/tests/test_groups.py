@@ -163,6 +163,14 @@ class Together(SimulatedTest):
                     await asyncio.wait_for(client.lock_all(KEYS[:8]).acquire(), delay)
                 self.assertEqual((table.held, table.waiting), (set(), []))
 
+    async def test_a_call_that_is_cancelled_between_the_responses_holds_nothing(self) -> None:
+        client, node = await self.connect()
+        table = Table(node)
+        table.scripted[KEYS[3]] = lambda request: asyncio.get_running_loop().call_later(0.5, request.reply, "T")
+        with self.assertRaises(TimeoutError):
+            await asyncio.wait_for(client.lock_all(KEYS[:8]).acquire(), 0.4)
+        self.assertEqual((table.held, len(node.released)), (set(), 7))
+
     async def test_a_refused_key_fails_the_call(self) -> None:
         client, node = await self.connect()
         table = Table(node)
