@@ -370,7 +370,7 @@ export class Trip {
     });
     let answer = await answerWithin(waitMs + (this.tryMs || TRY_MS * 2 ** Math.min(this.#late, 8)));
     while (answer === LATE && this.waitsForBacklog && this.#leftMs > 0 && connection.isInBacklog(call, since)) {
-      connection.doubt(); // a dead connection ends at the ping timeout
+      for (const each of this.#core.roster.connections()) each.doubt(); // there is no time to find dead ones in turn
       answer = await answerWithin(TRY_MS);
     }
     if (typeof answer === "symbol") {

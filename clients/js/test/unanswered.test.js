@@ -148,3 +148,19 @@ simulated("a cleanup leaves a dead connection in time", {}, async (client, node)
   await sleep(10_000);
   assert.deepEqual(node.requests("R").map(({ at }) => at - start < 4100), [true, true]);
 });
+
+// A firewall that loses its state silences both connections to a node at once.
+for (const others of [1, 2]) { // either has the next turn
+  simulated(`a cleanup leaves two dead connections in time, after ${others} acquires`, {}, async (client, node) => {
+    await sleep(2000);
+    for (let i = 0; i < others; i++) await client.acquire(`key/${i}`, { leaseMs: 3_600_000 });
+    const lock = await client.acquire("jobs", { leaseMs: 1200, autoExtend: false });
+    await sleep(1300); // past the acquires' pings
+    const dead = new Set(node.requests("A").map(({ link }) => link));
+    assert.equal(dead.size, 2);
+    for (const link of dead) link.muted = true;
+    await assert.rejects(lock.release(), { code: "LOST" }); // it releases in the background
+    await sleep(6000);
+    assert.ok(!dead.has(node.requests("R").at(-1).link), "the last release is on a new connection");
+  });
+}

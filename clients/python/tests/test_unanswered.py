@@ -164,3 +164,21 @@ class SlowLink(WatchedTest):
         lock._latest.granted.abandon()
         await asyncio.sleep(10)
         self.assert_times(node.requests("R"), began, [0, 4.02])
+
+    async def test_two_dead_connections_are_left_in_time(self) -> None:
+        """A firewall that loses its state silences both connections to a node at once."""
+        for count in 2, 3:  # either has the next turn
+            with self.subTest(count=count):
+                client, node = await self.connect()
+                await asyncio.sleep(2)
+                locks = [client.lock(f"key/{i}", lease=3600) for i in range(count)]
+                for lock in locks:
+                    await lock.acquire()
+                await asyncio.sleep(1)  # past the acquires' pings
+                dead = {request.link for request in node.requests("A")}
+                self.assertEqual(len(dead), 2)
+                for link in dead:
+                    link.muted = True
+                locks[0]._latest.granted.abandon()
+                await asyncio.sleep(6)
+                self.assertNotIn(node.requests("R")[-1].link, dead)
