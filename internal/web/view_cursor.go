@@ -29,10 +29,12 @@ func (c cursor) String() string {
 	b := appendText(nil, c.column)
 	b = append(b, order)
 	b = binary.AppendUvarint(b, uint64(c.epoch))
-	b = binary.AppendUvarint(b, c.index)
 	b = binary.AppendVarint(b, c.Number)
 	b = appendText(b, c.Text)
 	b = appendText(b, c.Key)
+	if c.index != 0 {
+		b = binary.AppendUvarint(b, c.index)
+	}
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
@@ -48,8 +50,11 @@ func parseCursor(v params.Value) (cursor, error) {
 	}
 	b, err := base64.RawURLEncoding.Strict().DecodeString(s)
 	r := cursorReader{rest: b, failed: err != nil}
-	c := cursor{column: r.readText(), desc: r.readUint8() == 1, epoch: locks.Token(r.readUvarint()), index: r.readUvarint()}
+	c := cursor{column: r.readText(), desc: r.readUint8() == 1, epoch: locks.Token(r.readUvarint())}
 	c.Position = order.Position{Number: r.readVarint(), Text: r.readText(), Key: r.readText()}
+	if len(r.rest) > 0 {
+		c.index = r.readUvarint()
+	}
 	if r.failed || c.String() != s {
 		return cursor{}, errors.New("is not a valid cursor")
 	}
