@@ -53,4 +53,5 @@ async function loseLock(client, key) {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60);
   assert.equal(lock.held, false, "an expired lock counts as held");
   for (const { reason } of await told) assert.equal(reason, "expired");
+  await assert.rejects(lock.release(), { code: "LOST" }); // on a slow machine, an automatic extension has followed the short one
 }
