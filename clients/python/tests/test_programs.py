@@ -61,14 +61,15 @@ class Programs(ProgramTest):
 
     def test_an_interrupt_on_entry_to_any_function_but_exit(self) -> None:
         self.check("""
-            import holdfast, itertools
+            import contextvars, holdfast, itertools
             sys.unraisablehook = lambda _: None  # Python drops an interrupt that hits a finalizer
             client = holdfast.Client(address)
             client.ready()
             def interrupt(frame, event, _):
                 if frame.f_code is not holdfast.Lock.__exit__.__code__ and next(calls) == target:
                     raise KeyboardInterrupt
-            for target in itertools.count():
+            def ran_to_the_end():
+                global calls, kept
                 calls, lock = itertools.count(), client.lock(key, lease=600)
                 try:
                     sys.settrace(interrupt)
@@ -78,8 +79,11 @@ class Programs(ProgramTest):
                     kept = error
                 sys.settrace(None)
                 with client.lock(key, wait=10):
-                    if next(calls) <= target:
-                        break
+                    return next(calls) <= target
+            for target in itertools.count():
+                # An interrupted block stays in its context until it is collected, and would add calls to the later rounds.
+                if contextvars.Context().run(ran_to_the_end):
+                    break
             print(target > 20)""", "True")
 
     def test_a_stuck_resolver_keeps_no_program_alive(self) -> None:
