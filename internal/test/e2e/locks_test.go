@@ -271,8 +271,10 @@ func TestDisconnectedWaiterIsNotGranted(t *testing.T) {
 }
 
 // A thousand waiters that disconnect together do not block the waiter behind them.
+//
+// The test is not parallel, because every reset must precede the release. A process that another test
+// starts has a copy of each socket from its fork until its exec, and that copy delays the reset.
 func TestThousandDisconnectedWaiters(t *testing.T) {
-	t.Parallel()
 	d := startDaemon(t)
 	x, z := harness.Dial(t, d.nativeAddr, ""), harness.Dial(t, d.nativeAddr, "")
 	token := x.MustAcquire("k", time.Hour)
