@@ -19,7 +19,9 @@ import (
 var allExampleFaults = flag.Bool("all-example-faults", false, "run the whole table of TestExamplesUnderFaults")
 
 // shortExampleFaults is the part of the table that runs without -all-example-faults.
-var shortExampleFaults = []string{"haproxy.cfg/leader frozen", "nginx.conf/client cancelled", "nginx.conf/acquire duplicated"}
+var shortExampleFaults = []string{
+	"haproxy.cfg/leader frozen", "haproxy.cfg/client briefly disconnected", "nginx.conf/client cancelled", "nginx.conf/acquire duplicated",
+}
 
 // nodeFaults maps names to functions that inject a fault and return its repair.
 var nodeFaults = map[string]func(g *gateway, n *node) (repair func()){
