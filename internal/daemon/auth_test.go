@@ -206,6 +206,20 @@ func TestPollWarnsOfAGeneratedSingleToken(t *testing.T) {
 	})
 }
 
+// The next start refuses this single token, although the tokens file gives it full access too.
+func TestPollWarnsOfAnOperatorsTokenAsTheSingleOne(t *testing.T) {
+	withWatchedTokens(t, func(w *watchedTokens) {
+		token, line, err := auth.New("admin", []string{"operate"}, nil)
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		w.write("tokens", tokenLine("ann")+line+"\n")
+		w.write("single", token)
+		w.wantAfter(time.Minute, "ann")
+		w.wantLogged("looks like a client's token", 1)
+	})
+}
+
 // Every poll catches the writer after the first of two lines.
 func TestTokenFileThatKeepsChangingDoesNotApply(t *testing.T) {
 	withWatchedTokens(t, func(w *watchedTokens) {
