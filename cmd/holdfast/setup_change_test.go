@@ -76,6 +76,17 @@ func TestSetupKeepsPortsInAdminEnv(t *testing.T) {
 	}
 }
 
+// A node with a new host keeps its own port, and a new node gets that of the first node that stays.
+func TestSetupKeepsPortsWhenTheFirstNodeIsReplaced(t *testing.T) {
+	dir, _ := newSetup(t, setupNodes...)
+	editFolder(t, dir, `edit s/:7620/:8620/ n1/env; edit s/:7620/:9620/ n2/env`)
+	mustChangeFolder(t, dir, "--remove n1 --add n1=new.example n4=d.example")
+	const want = "export HOLDFAST_ADDRS='new.example:8620,10.0.0.2:9620,[fd00::3],d.example:9620'\n"
+	if got := readTree(t, dir)["admin.env"].content; !strings.Contains(got, want) {
+		t.Errorf("admin.env:\n%s", got)
+	}
+}
+
 func TestSetupReplacesAMachine(t *testing.T) {
 	dir, _ := newSetup(t, setupNodes...)
 	editFolder(t, dir, "echo HOLDFAST_UI=off >>n1/env")
