@@ -4,6 +4,7 @@ package docs
 
 import (
 	"fmt"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -11,6 +12,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -61,6 +63,48 @@ func TestLongWaitRecipeWithAnAuthToken(t *testing.T) {
 	r.start(r.block("ticket=", "localhost:7621", node.HTTPAddr)).expect("unauthenticated").expectExit(1)
 	r.writeFile("FILE", advice[1]+token+"\n")
 	r.start(r.block("ticket=", "localhost:7621", node.HTTPAddr, "curl ", "curl "+advice[2]+" ")).expect("^working").expectExit(0)
+}
+
+// The recipe exits with 0 only if its work succeeds and the node then confirms the lock.
+func TestLongWaitRecipeExitCode(t *testing.T) {
+	t.Parallel()
+	harness.Need(t, "curl")
+	unavailable := func(w http.ResponseWriter) { w.WriteHeader(http.StatusServiceUnavailable) }
+	disconnect := func(http.ResponseWriter) { panic(http.ErrAbortHandler) }
+	for _, test := range []struct {
+		name, work string
+		fault      func(http.ResponseWriter) // answers the first attempts of the last check
+		attempts   int32
+		want       int
+	}{
+		{"failed work", "(exit 7)", nil, 0, 7},
+		{"lost lock", "post release -d token=$T", nil, 0, 1},
+		{"one 503", "true", unavailable, 1, 0},
+		{"only 503", "true", unavailable, math.MaxInt32, 1},
+		{"one disconnect", "true", disconnect, 1, 0},
+		{"only disconnects", "true", disconnect, math.MaxInt32, 1},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
+			node := harness.StartServer(t, harness.Holdfastd)
+			proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: node.HTTPAddr})
+			var extensions atomic.Int32
+			front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+				if req.URL.Path == "/v1/extend" {
+					attempt := extensions.Add(1) - 1 // the first extension precedes the work
+					if attempt >= 1 && attempt <= test.attempts {
+						test.fault(w)
+						return
+					}
+				}
+				proxy.ServeHTTP(w, req)
+			}))
+			defer front.Close()
+			r := newReader(t, repoRoot+"/docs/reference/http-api.md")
+			r.writeFile("recipe", r.block("ticket=", "localhost:7621", front.URL, "--retry 10", "--retry 1", `echo "working with token $T"`, test.work))
+			r.start("./recipe").expectExit(test.want)
+		})
+	}
 }
 
 // The sample works only if it reads both the grant and the extension within the lease.
