@@ -87,6 +87,24 @@ func TestSetupKeepsPortsWhenTheFirstNodeIsReplaced(t *testing.T) {
 	}
 }
 
+// With the first node's own address, the new node's clients would be redirected to the first node.
+func TestSetupCopiesOnlySharedAdvertisedAddresses(t *testing.T) {
+	for setting, value := range map[string]string{"HOLDFAST_ADVERTISE_NATIVE": "front.example:7620", "HOLDFAST_ADVERTISE_HTTP": "https://front.example:7621"} {
+		for files, want := range map[string]bool{"n1/env": false, "n1/env n2/env n3/env": true} {
+			dir, _ := newSetup(t, setupNodes...)
+			editFolder(t, dir, "echo "+setting+"="+value+" | tee -a "+files)
+			mustChangeFolder(t, dir, "--add n4=d.example")
+			tree := readTree(t, dir)
+			if got := tree["n4/env"].content; strings.Contains(got, value) != want {
+				t.Errorf("with %s in %s, n4/env is:\n%s", setting, files, got)
+			}
+			if !strings.Contains(tree["n1/env"].content, value) {
+				t.Errorf("n1 has lost its %s", setting)
+			}
+		}
+	}
+}
+
 func TestSetupReplacesAMachine(t *testing.T) {
 	dir, _ := newSetup(t, setupNodes...)
 	editFolder(t, dir, "echo HOLDFAST_UI=off >>n1/env")

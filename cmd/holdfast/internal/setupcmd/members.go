@@ -86,10 +86,20 @@ func (c memberChange) sharedNames(ca authority) (shared []string, err error) {
 	return shared, nil
 }
 
-// model returns the folder that new nodes copy.
-func (c memberChange) model() rollout.Config { return c.old.Nodes[c.old.Peers().Index(c.kept[0].name)] }
+// model returns the folder that new nodes copy: the first kept node's. An advertised address stays in it
+// only if all nodes have the same, such as a load balancer's.
+func (c memberChange) model() rollout.Config {
+	model := c.old.Nodes[c.old.Peers().Index(c.kept[0].name)]
+	for _, setting := range []string{"HOLDFAST_ADVERTISE_NATIVE", "HOLDFAST_ADVERTISE_HTTP"} {
+		differs := func(other rollout.Config) bool { return other.Settings[setting] != model.Settings[setting] }
+		if slices.ContainsFunc(c.old.Nodes, differs) {
+			model = model.With(setting, "")
+		}
+	}
+	return model
+}
 
-// issue returns the folders of the new nodes, each a copy of the first kept node's with a key of its
+// issue returns the folders of the new nodes, each a copy of the model with a key of its
 // own, and the keys and certificates to replace for the nodes with a new host.
 func (c memberChange) issue(ca authority, names []string, now time.Time) (created, replaced []file, err error) {
 	shared, err := c.sharedNames(ca)

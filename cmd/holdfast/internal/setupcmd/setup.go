@@ -48,10 +48,11 @@ Name 3 to 8 nodes, the preferred active node first. HOST is the DNS name or IP
 address at which clients, the other nodes and your ssh reach it. For other
 settings, edit the env file in each node's folder.
 
-An added node gets the first node's settings. A node that is removed and added in
-one command gets a new host and key, and keeps its position and settings. In
-priority mode, only the last nodes can be removed. --renew keeps each node's key
-and names, and warns if the CA ends within the year.`,
+An added node gets the first node's settings, but an advertised address only if
+all nodes have the same. A node that is removed and added in one command gets a
+new host and key, and keeps its position and settings. In priority mode, only the
+last nodes can be removed. --renew keeps each node's key and names, and warns if
+the CA ends within the year.`,
 		Example: `  holdfast setup cluster n1=n1.example n2=n2.example n3=n3.example
   holdfast setup cluster --add n4=n4.example n5=n5.example
   holdfast setup cluster --remove n2
