@@ -105,6 +105,19 @@ func TestSetupCopiesOnlySharedAdvertisedAddresses(t *testing.T) {
 	}
 }
 
+// The last node counts too, and one setting does not decide for the other.
+func TestSetupComparesEachAdvertisedAddressOnAllNodes(t *testing.T) {
+	const native, http = "HOLDFAST_ADVERTISE_NATIVE=front.example:7620", "HOLDFAST_ADVERTISE_HTTP=https://front.example:7621"
+	for shared, partial := range map[string]string{native: http, http: native} {
+		dir, _ := newSetup(t, setupNodes...)
+		editFolder(t, dir, "echo "+shared+" | tee -a n?/env; echo "+partial+" | tee -a n1/env n2/env")
+		mustChangeFolder(t, dir, "--add n4=d.example")
+		if env := mustReadFile(t, dir+"/n4/env"); !strings.Contains(env, shared) || strings.Contains(env, partial) {
+			t.Errorf("want %s and not %s in n4/env:\n%s", shared, partial, env)
+		}
+	}
+}
+
 func TestSetupReplacesAMachine(t *testing.T) {
 	dir, _ := newSetup(t, setupNodes...)
 	editFolder(t, dir, "echo HOLDFAST_UI=off >>n1/env")
