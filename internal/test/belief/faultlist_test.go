@@ -38,7 +38,7 @@ var seededFaults = []struct{ name, file, old, changed string }{
 	// These show only in the requests that are in flight when a node has a fault.
 	{"a lost release is not repaired", "client/endpoint.go", "e.c.startReplay(n)", ""},
 	{"a cancel is not repeated after a failover", "client/cancel.go", "if a.needsCleanup {", "if false {"},
-	{"a cleanup ends before its acquire", "client/internal/hold/cleanup.go", "case outcome == Undecided:", "case outcome == Undecided && !c.cleared:"},
+	{"a cleanup ends with an undecided acquire", "client/internal/hold/cleanup.go", "case outcome == Undecided:", "case false:"},
 	{"a merge restores a cancelled grant", "internal/locks/acquire.go", "t.recordAbandoned(c)", ""},
 	{"a merge overlooks a release on the other side", "internal/locks/commands.go", "t.recordDenied(now, c)", ""},
 	{"a repeated acquire loses its queue position", "internal/locks/acquire.go", "if !t.expireIfDue(now, id, fx) {",

@@ -217,7 +217,7 @@ func (w *world) interruptSwitchover(f fault, d *lockedRand) {
 	w.inject(f, d)
 }
 
-// A client looks up a cancelled acquire that has had no response for 1 s. Another node is active just then.
+// A client that waits for an acquire leaves a node after 1.05 s of silence. Another node is active just then.
 const (
 	switchOverTime = 920 * ms
 	switchBackTime = 1100 * ms
