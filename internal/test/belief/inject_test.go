@@ -217,7 +217,8 @@ func (w *world) interruptSwitchover(f fault, d *lockedRand) {
 	w.inject(f, d)
 }
 
-// A client that waits for an acquire leaves a node after 1.05 s of silence. Another node is active just then.
+// Another node is active briefly while the requests are delayed. The first switchover comes before a
+// waiting client would leave the silent node, so its connection survives.
 const (
 	switchOverTime = 920 * ms
 	switchBackTime = 1100 * ms
