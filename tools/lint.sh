@@ -11,9 +11,9 @@ exempt+=$'\n'$(git ls-tree -r --name-only "$java_baseline" | grep '\.java$')
 # lint_javascript FILE... runs the ESLint of tools/runtimes/package.json on the Node.js that it is installed with.
 lint_javascript() {
     local runtime modules
-    runtime=$(tools/runtimes.sh list | sed -n 's/^node-newest //p')
+    runtime=$(tools/runtimes.sh list | sed -n 's/^node //p')
     if [[ -z $runtime ]]; then
-        echo "lint: ESLint is missing, so JavaScript is not checked: tools/setup.sh installs it with micromamba, as part of node-newest" >&2
+        echo "lint: ESLint is missing, so JavaScript is not checked: tools/setup.sh installs it with micromamba, as part of node" >&2
         [[ -z ${NO_SKIP:-} ]] # like a skipped test, it fails in CI
         return
     fi

@@ -25,8 +25,6 @@ needed=( # command:package
     python3:python3 # the Python client
     node:nodejs # the JavaScript client
     npm:npm # its package
-    tsc:node-typescript # and its types
-    flake8:flake8 # tools/lint.sh
     shellcheck:shellcheck
     systemd-analyze:systemd # checks the service, which is also tested under systemd
     ssh-agent:openssh-client # the deploy script of the CI guide

@@ -35,7 +35,7 @@ func pinnedRuntime(t *testing.T, name string) string {
 // exportPytest returns a command that sets PYTEST_PYTHON to a Python that has pytest.
 func exportPytest(t *testing.T) string {
 	t.Helper()
-	return "export PYTEST_PYTHON='" + pinnedRuntime(t, "python-newest") + "/bin/python'\n"
+	return "export PYTEST_PYTHON='" + pinnedRuntime(t, "python") + "/bin/python'\n"
 }
 
 // testPackages uses the server's packages of a release, from their files.

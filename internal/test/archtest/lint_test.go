@@ -13,7 +13,7 @@ import (
 // make lint passes on a clean tree even if it checks nothing, so this gives it mistakes to find.
 func TestLintRejectsJavaScriptMistakes(t *testing.T) {
 	t.Parallel()
-	runtime := harness.PinnedRuntime(t, "node-newest").Dir(t)
+	runtime := harness.PinnedRuntime(t, "node").Dir(t)
 	dir := t.TempDir()
 	// The stand-in for git exempts Old.java, and lists $FILE as the only file of the repository.
 	prepare := exec.Command("sh", "-ec", `
@@ -21,7 +21,7 @@ func TestLintRejectsJavaScriptMistakes(t *testing.T) {
 		cp eslint.config.cjs "$0"
 		cp tools/lint.sh "$0/tools"
 		cd "$0/tools"
-		printf '#!/bin/sh\necho "node-newest $RUNTIME"\n' >runtimes.sh
+		printf '#!/bin/sh\necho "node $RUNTIME"\n' >runtimes.sh
 		printf '#!/bin/sh\nif [ "$1" = ls-files ]; then echo "$FILE"; else echo Old.java; fi\n' >git
 		chmod +x runtimes.sh git`, dir)
 	prepare.Dir = moduleRoot

@@ -38,7 +38,7 @@ func TestJavaScriptTypes(t *testing.T) {
 	runInJSClientDir(t, nil, "tsc", "--project", "test/types")
 	runInJSClientDir(t, nil, "tsc", "--project", "test/types/tsconfig.usage.json")
 	t.Run("newest", func(t *testing.T) {
-		node := harness.PinnedRuntime(t, "node-newest")
+		node := harness.PinnedRuntime(t, "node")
 		tools := filepath.Join(node.Dir(t), "tools")
 		runJSFile(t, node, jsTypesTest, "TEST_JS_TOOLS="+tools)
 		runInJSClientDir(t, nil, node.Program(t, "node"), tools+"/node_modules/typescript/bin/tsc", "--noEmit", "--strict", "--allowJs", "--checkJs",
@@ -64,7 +64,7 @@ func TestJavaScriptClient(t *testing.T) {
 func TestJavaScriptTools(t *testing.T) {
 	harness.FullTier(t)
 	t.Parallel()
-	node := harness.PinnedRuntime(t, "node-newest")
+	node := harness.PinnedRuntime(t, "node")
 	runJSTests(t, node, "test/tools/*.test.js",
 		"TEST_JS_TOOLS="+filepath.Join(node.Dir(t), "tools"),
 		"TEST_BUN="+harness.PinnedRuntime(t, "bun").Program(t, "bun"),

@@ -17,7 +17,7 @@ import (
 func TestPythonPackage(t *testing.T) {
 	harness.FullTier(t)
 	t.Parallel()
-	for _, name := range []string{"python-oldest", "python-newest"} {
+	for _, name := range []string{"python-oldest", "python"} {
 		t.Run(name, func(t *testing.T) {
 			python, dir := harness.PinnedRuntime(t, name).Program(t, "python3"), t.TempDir()
 			source := dir + "/source" // setuptools builds in place

@@ -55,7 +55,7 @@ func TestPythonTypes(t *testing.T) {
 	t.Run("mypy-service", func(t *testing.T) { runMypy(t, serviceDir+"/python/main.py") })
 	t.Run("mypy-packaging", func(t *testing.T) { runMypy(t, "--exclude=test_", "../../tools/packages") })
 	t.Run("pyright", func(t *testing.T) {
-		python, node := harness.PinnedRuntime(t, "python-newest").Program(t, "python3"), harness.PinnedRuntime(t, "node-newest")
+		python, node := harness.PinnedRuntime(t, "python").Program(t, "python3"), harness.PinnedRuntime(t, "node")
 		pyright := filepath.Join(node.Dir(t), "tools/node_modules/.bin/pyright")
 		runInPythonClientDir(t, []string{node.PathEnv(t)}, append([]string{pyright, "--warnings", "--pythonpath", python}, public...)...)
 	})
@@ -63,7 +63,7 @@ func TestPythonTypes(t *testing.T) {
 
 func runMypy(t *testing.T, args ...string) {
 	t.Helper()
-	mypy := harness.PinnedRuntime(t, "python-newest").Program(t, "mypy")
+	mypy := harness.PinnedRuntime(t, "python").Program(t, "mypy")
 	runInPythonClientDir(t, nil, append([]string{mypy, "--strict", "--cache-dir=" + t.TempDir()}, args...)...)
 }
 
@@ -89,7 +89,7 @@ const sampleTests = "tests/test_frameworks_samples.py"
 
 func TestPythonFrameworkSamples(t *testing.T) {
 	t.Parallel()
-	runPythonTests(t, harness.PinnedRuntime(t, "python-newest"), []string{sampleTests})
+	runPythonTests(t, harness.PinnedRuntime(t, "python"), []string{sampleTests})
 }
 
 // serverTests needs uWSGI and tools/runtimes/servers.txt.

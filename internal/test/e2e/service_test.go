@@ -18,14 +18,14 @@ func TestServiceTests(t *testing.T) {
 	t.Parallel()
 	t.Run("python", testPythonService)
 	t.Run("node", func(t *testing.T) {
-		node := harness.PinnedRuntime(t, "node-newest").Program(t, "node")
+		node := harness.PinnedRuntime(t, "node").Program(t, "node")
 		runInJSClientDir(t, nil, node, "--test", serviceDir+"/node/billing.test.mjs")
 	})
 }
 
 // pytest finds the fixture in the installed package, and runs the tests in parallel.
 func testPythonService(t *testing.T) {
-	runtime, source, site := harness.PinnedRuntime(t, "python-newest"), t.TempDir(), t.TempDir()
+	runtime, source, site := harness.PinnedRuntime(t, "python"), t.TempDir(), t.TempDir()
 	python := runtime.Program(t, "python3")
 	if err := os.CopyFS(source, os.DirFS(filepath.Join(repoRoot, "clients/python"))); err != nil { // setuptools builds in place
 		t.Fatal(err)

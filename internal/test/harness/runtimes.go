@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// Runtime is an installation of Python, Node, Bun, Deno or Java from tools/runtimes/versions, or the
+// Runtime is an installation of Python, Node, Bun, Deno or a tool from tools/runtimes/versions, or the
 // system's own.
 type Runtime struct {
 	Name string
@@ -22,7 +22,7 @@ type Runtime struct {
 // installed. If none is, the system's comes too. It keeps the test out of "make test".
 func Runtimes(t testing.TB, family string) []Runtime {
 	t.Helper()
-	found := slices.DeleteFunc(pinnedRuntimes(t), func(r Runtime) bool { return !strings.HasPrefix(r.Name, family+"-") })
+	found := slices.DeleteFunc(pinnedRuntimes(t), func(r Runtime) bool { return !strings.HasPrefix(r.Name+"-", family+"-") })
 	if !slices.ContainsFunc(found, func(r Runtime) bool { return r.dir != "" }) {
 		found = append(found, Runtime{Name: family + "-system"})
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 func TestGeneratedPythonClient(t *testing.T) {
-	python, dir := harness.PinnedRuntime(t, "python-newest"), t.TempDir()
+	python, dir := harness.PinnedRuntime(t, "python"), t.TempDir()
 	// The generator formats its output with the ruff that it finds in the PATH.
 	output := runCommand(t, "env", python.PathEnv(t), "RUFF_NO_CACHE=true", python.Program(t, "openapi-python-client"), "generate",
 		"--fail-on-warning", "--path", "../openapi.json", "--meta", "none", "--output-path", dir+"/generated")

@@ -3,7 +3,6 @@
 package conformance
 
 import (
-	"slices"
 	"sync"
 	"testing"
 
@@ -19,13 +18,13 @@ func TestOtherLanguages(t *testing.T) {
 		javascript = "../../../../clients/js/test/driver.js"
 		javaTests  = "../../../../clients/java/holdfast/src/test/java/holdfast/"
 	)
-	for _, r := range runtimes(t, "python") { // -S skips site imports, for a faster start
+	for _, r := range harness.Runtimes(t, "python") { // -S skips site imports, for a faster start
 		t.Run(r.Name+"-asyncio", func(t *testing.T) { checkDriver(t, nil, r.Program(t, "python3"), "-S", python) })
 		t.Run(r.Name+"-threads", func(t *testing.T) {
 			checkDriver(t, []string{"6", "11", "16", "17", "18"}, r.Program(t, "python3"), "-S", python, "--sync")
 		})
 	}
-	for _, r := range runtimes(t, "node") {
+	for _, r := range harness.Runtimes(t, "node") {
 		t.Run(r.Name, func(t *testing.T) { checkDriver(t, nil, r.Program(t, "node"), javascript) })
 	}
 	t.Run("bun", func(t *testing.T) {
@@ -39,11 +38,6 @@ func TestOtherLanguages(t *testing.T) {
 	t.Run("java", func(t *testing.T) {
 		checkDriver(t, nil, harness.JavaCommand(t, "holdfast.Driver", javaTests+"Driver.java", javaTests+"Json.java")...)
 	})
-}
-
-// runtimes leaves out the oldest in the gate, which runs the client's own suite there.
-func runtimes(t *testing.T, family string) []harness.Runtime {
-	return slices.DeleteFunc(harness.Runtimes(t, family), func(r harness.Runtime) bool { return harness.InGate() && r.Name == family+"-oldest" })
 }
 
 // machine is shared by the drivers that are tested side by side, except while one is retested.

@@ -32,7 +32,7 @@ openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 
 func TestPythonAcceptsDocumentedCertificates(t *testing.T) {
 	t.Parallel()
 	harness.Need(t, "openssl")
-	python := harness.PinnedRuntime(t, "python-newest")
+	python := harness.PinnedRuntime(t, "python")
 	// The commands must work with the system's OpenSSL, and with the current one that comes with Python.
 	for name, path := range map[string]string{"system": "PATH=" + os.Getenv("PATH"), "current": python.PathEnv(t)} {
 		t.Run(name+" OpenSSL", func(t *testing.T) {

@@ -123,7 +123,7 @@ func TestGoSamples(t *testing.T) {
 func TestPythonSamples(t *testing.T) {
 	t.Parallel()
 	harness.Slow(t)
-	python := shellQuote(harness.PinnedRuntime(t, "python-newest").Program(t, "python3"))
+	python := shellQuote(harness.PinnedRuntime(t, "python").Program(t, "python3"))
 	r, cd := newClientReader(t, "clients/python")
 	r.env = append(r.env, "PYTHONPYCACHEPREFIX="+t.TempDir(), "PYTHONDONTWRITEBYTECODE=")
 	program := func(source string) string { return cd + "exec " + python + " -uc " + shellQuote(pythonPrelude+source) }
@@ -195,7 +195,7 @@ func TestClientReadmesHaveTestedInstallCommands(t *testing.T) {
 func TestClientReadmesTakeAFirstLock(t *testing.T) {
 	t.Parallel()
 	harness.Need(t, "node")
-	python := shellQuote(harness.PinnedRuntime(t, "python-newest").Program(t, "python3"))
+	python := shellQuote(harness.PinnedRuntime(t, "python").Program(t, "python3"))
 	for _, c := range []struct{ dir, sample, interpreter string }{
 		{"clients/python", "from_env", python + " -Bc "},
 		{"clients/js", "fromEnv", "node --input-type=module -e "},

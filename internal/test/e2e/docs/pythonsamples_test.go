@@ -17,7 +17,7 @@ type pythonReader struct {
 }
 
 func newPythonReader(t *testing.T, page string) pythonReader {
-	python := harness.PinnedRuntime(t, "python-newest").Program(t, "python3")
+	python := harness.PinnedRuntime(t, "python").Program(t, "python3")
 	clientDir, err := filepath.Abs(repoRoot + "/clients/python")
 	if err != nil {
 		t.Fatal(err)

@@ -44,7 +44,7 @@ func TestGeneratedCluster(t *testing.T) {
 	t.Parallel()
 	harness.NeedRoot(t, "a network namespace")
 	harness.Need(t, "curl", "node", "chromium", "openssl")
-	python := harness.PinnedRuntime(t, "python-newest").Program(t, "python3")
+	python := harness.PinnedRuntime(t, "python").Program(t, "python3")
 	root, err := filepath.Abs(repoRoot)
 	if err != nil {
 		t.Fatal(err)
