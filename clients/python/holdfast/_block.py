@@ -5,8 +5,6 @@ A task is cancelled only while it is suspended inside the block. Python would de
 runs the consumer.
 """
 
-from __future__ import annotations
-
 import asyncio
 import dis
 import functools

@@ -1,7 +1,5 @@
 """Keeps a blocking acquire in a coroutine from waiting for another task of the event loop that it blocks."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 

@@ -1,16 +1,12 @@
 """Refuses functions whose body runs only after the call has returned, and so after the lock is released."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import functools
 import inspect
 from collections.abc import AsyncIterator, Callable, Iterator
 from types import CoroutineType
-from typing import Any, NoReturn, TypeVar
-
-T = TypeVar("T")
+from typing import Any, NoReturn
 
 _MESSAGE = "the function's body would run after the lock is released: take the lock inside it, with `with` or `async with`"
 
@@ -65,7 +61,7 @@ def _has_methods(cls: type) -> bool:
     )
 
 
-def finished(function: Callable[..., object], result: T, awaited: bool = False) -> T:
+def finished[T](function: Callable[..., object], result: T, awaited: bool = False) -> T:
     """Returns the result of a call, unless it stands for a body that has yet to run. Only the result can tell: a decorator
     may hide an `async def` or a generator, and may also run it to its end. A generator that an ordinary function returns
     passes, because that function has done its own work."""
@@ -79,7 +75,7 @@ def finished(function: Callable[..., object], result: T, awaited: bool = False) 
     _refuse(result)
 
 
-def strictly_finished(function: Callable[..., object], result: T, awaited: bool = False) -> T:
+def strictly_finished[T](function: Callable[..., object], result: T, awaited: bool = False) -> T:
     """Like `finished`, but also refuses a generator or an awaitable from an ordinary function, such as a lambda."""
     if inspect.isgenerator(result) or inspect.isasyncgen(result) or (not awaited and inspect.isawaitable(result)):
         _refuse(result)

@@ -1,7 +1,5 @@
 """Notices the first byte of a TLS handshake, which asyncio does not report."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import sys

@@ -1,7 +1,5 @@
 """The times before which this client must not free a grant: the mechanism of `hold_at_least`."""
 
-from __future__ import annotations
-
 import math
 from functools import partial
 

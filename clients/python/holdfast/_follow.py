@@ -1,7 +1,5 @@
 """The iterators that `follow` returns. They ask only while a caller waits, so one that is dropped leaves nothing running."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Self

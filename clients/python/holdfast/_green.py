@@ -4,8 +4,6 @@ asyncio keeps the running loop per system thread, which all green threads share.
 asyncio would refuse to run another loop. So that state is swapped whenever the loop's green thread stops or resumes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import selectors
 import sys

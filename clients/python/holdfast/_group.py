@@ -1,7 +1,5 @@
 """Locks on several keys, acquired and released as one."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Iterable, Sequence
 

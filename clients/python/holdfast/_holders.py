@@ -1,7 +1,5 @@
 """What a node reports about the holders of a key."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 

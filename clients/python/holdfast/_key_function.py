@@ -1,10 +1,8 @@
 """Computes a decorator's key from the arguments of each call."""
 
-from __future__ import annotations
-
 import functools
 import inspect
-import sys
+from annotationlib import Format
 from collections.abc import Callable, Mapping, Sequence
 from inspect import Parameter
 from typing import Any
@@ -132,7 +130,5 @@ def _check_accepts(key: KeyFunction, names: list[str], may_need_more: bool) -> N
 
 
 def _signature(function: Callable[..., object], follow_wrapped: bool = True) -> inspect.Signature:
-    if sys.version_info >= (3, 14):  # an annotation may name a class that is not defined yet
-        from annotationlib import Format
-        return inspect.signature(function, follow_wrapped=follow_wrapped, annotation_format=Format.FORWARDREF)
-    return inspect.signature(function, follow_wrapped=follow_wrapped)
+    # An annotation may name a class that is not defined yet.
+    return inspect.signature(function, follow_wrapped=follow_wrapped, annotation_format=Format.FORWARDREF)

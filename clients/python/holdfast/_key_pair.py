@@ -1,7 +1,5 @@
 """A client certificate whose files may be renewed while the client runs."""
 
-from __future__ import annotations
-
 import os
 import ssl
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The owner label of one acquire. It often comes from a request header, so its content must not fail the acquire."""
 
-from __future__ import annotations
-
 import re
 from numbers import Number
 from uuid import UUID

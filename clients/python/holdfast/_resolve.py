@@ -4,8 +4,6 @@ asyncio resolves names in a thread pool. Python shuts those pools down as soon a
 their threads before it exits.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ipaddress
 import socket
@@ -47,7 +45,7 @@ async def resolve(host: str, port: int) -> Resolved:
     else:
         try:
             threading.Thread(target=look_up, name="holdfast resolver", daemon=True).start()
-        except RuntimeError:  # Python 3.12 starts no thread during shutdown
+        except RuntimeError:  # the process has reached its limit of threads
             look_up()
     return await asyncio.wrap_future(found)
 

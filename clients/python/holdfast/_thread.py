@@ -198,8 +198,7 @@ class CoreThread:
         if not self.is_current:
             return
         try:
-            # Not asyncio.Runner: it needs a thread more to end, and at the end of a program Python 3.12 has none to give.
-            # Not the program's kind of loop either: only this one cooperates with gevent and eventlet.
+            # Not the program's kind of loop: only this one cooperates with gevent and eventlet.
             with private_selector() as selector, closing(_Loop(selector)) as loop, closing(self._live()) as life:
                 loop.run_until_complete(life)
         except Exception as error:

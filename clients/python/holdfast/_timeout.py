@@ -1,7 +1,5 @@
 """A timeout for a node, which does not count the time in which this process could not run."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

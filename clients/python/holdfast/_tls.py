@@ -1,7 +1,5 @@
 """Decides which connections use TLS, so that an auth token leaves this machine in clear text only on request."""
 
-from __future__ import annotations
-
 import enum
 import ipaddress
 import ssl

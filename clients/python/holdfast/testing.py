@@ -1,7 +1,5 @@
 """A real Holdfast server for tests. With pytest, use the fixture `holdfast_server`, and otherwise `with Server() as server`."""
 
-from __future__ import annotations
-
 import contextlib
 import importlib.util
 import os

@@ -1,7 +1,5 @@
 """True and False as a wait mean what they do for threading.Lock."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """A server that does not know a lock grants its key to the same client again, and a leader's work loses a second lock."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import unittest

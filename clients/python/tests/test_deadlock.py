@@ -1,7 +1,5 @@
 """A blocking lock in a coroutine, while another task of the same event loop holds its key."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import threading

@@ -1,7 +1,5 @@
 """A decorator changes nothing but the locking, and refuses at once what it cannot lock."""
 
-from __future__ import annotations
-
 import contextlib
 import contextvars
 import dataclasses

@@ -1,7 +1,5 @@
 """Which locks are extended, when their holders hear of a loss, and where losses and failed releases are reported."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import gc

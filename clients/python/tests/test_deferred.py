@@ -1,7 +1,5 @@
 """Decorators and `lead` run no body without the lock, and keep no arguments."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import functools

@@ -1,7 +1,5 @@
 """When dropped connections make an acquire give up."""
 
-from __future__ import annotations
-
 import asyncio
 
 import holdfast

@@ -1,7 +1,5 @@
 """Every handle stops being held in time, and no lock is kept that nobody owns."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 from unittest import mock

@@ -1,7 +1,5 @@
 """A lease survives the failure of a node, however the client reaches the cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import socket

@@ -1,7 +1,5 @@
 """A fork in C, as by uWSGI, which runs none of Python's fork hooks."""
 
-from __future__ import annotations
-
 import textwrap
 
 from test_programs import ProgramTest

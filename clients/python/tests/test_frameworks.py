@@ -1,7 +1,5 @@
 """The clients under real frameworks. The interpreter must have the libraries of tools/runtimes/libraries.txt."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """An acquire of several keys needs few round trips. If it fails, it waits for its releases, but not for ever."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from unittest import mock

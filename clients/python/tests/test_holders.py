@@ -1,7 +1,5 @@
 """Values, slots, resizing, and asking who holds a key, against real nodes."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import json

@@ -11,7 +11,7 @@ from test_programs import ProgramTest
 
 
 class InheritedContexts(ProgramTest):
-    """From Python 3.14 on, the variable gives each new thread a copy of its starter's context."""
+    """The variable gives each new thread a copy of its starter's context."""
 
     def setUp(self):
         super().setUp()

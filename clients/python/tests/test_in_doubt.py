@@ -1,7 +1,5 @@
 """Requests that may have taken effect without a confirmation."""
 
-from __future__ import annotations
-
 import asyncio
 import unittest
 from collections.abc import Callable

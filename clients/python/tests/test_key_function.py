@@ -2,7 +2,6 @@
 
 import asyncio
 import inspect
-import sys
 import threading
 import unittest
 
@@ -51,9 +50,8 @@ class KeyFunction(NodeTest, unittest.IsolatedAsyncioTestCase):
         self.assertEqual((Shop().ship(1), await Shop().cancel(2), self.held()), ([1], [2], []))
 
     def test_an_annotation_may_name_a_later_class(self):
-        annotation = "Later" if sys.version_info >= (3, 14) else "'Later'"
         names = {"lock": self.threads.lock(order_key), "held": self.held}
-        exec(f"@lock\ndef ship(order_id: {annotation}): return held()", names)
+        exec("@lock\ndef ship(order_id: Later): return held()", names)
         self.assertEqual(names["ship"](1), [1])
 
     def test_a_string_stays_literal(self):

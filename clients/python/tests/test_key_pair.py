@@ -1,7 +1,5 @@
 """A client reads its certificate and key again for each connection."""
 
-from __future__ import annotations
-
 import os
 import socket
 import ssl

@@ -1,7 +1,5 @@
 """When a lease begins and ends, and how the holder is told."""
 
-from __future__ import annotations
-
 import asyncio
 import struct
 from typing import Any

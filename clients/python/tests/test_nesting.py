@@ -1,7 +1,5 @@
 """An unlimited wait inside a block that holds the same key."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import contextvars

@@ -1,7 +1,5 @@
 """Whole programs: how they start, are interrupted and end."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 import sys
@@ -29,6 +27,25 @@ class Programs(ProgramTest):
                 with holdfast.Client(address.replace("127.0.0.1", "localhost")).lock(key, wait=20):
                     print("granted")
             threading.Thread(target=work).start()""", "granted")
+
+    def test_first_use_in_an_exit_handler(self) -> None:
+        self.check("""
+            import atexit, holdfast
+            @atexit.register
+            def work():
+                with holdfast.Client(address.replace("127.0.0.1", "localhost")).lock(key, wait=20):
+                    print("granted")""", "granted")
+
+    def test_a_name_is_resolved_when_no_thread_can_start(self) -> None:
+        self.check("""
+            import asyncio, holdfast, threading
+            def refuse(thread):
+                raise RuntimeError("can't start new thread")
+            threading.Thread.start = refuse
+            async def main():
+                async with holdfast.AsyncClient(address.replace("127.0.0.1", "localhost")) as client, client.lock(key, wait=20):
+                    print("granted")
+            asyncio.run(main())""", "granted")
 
     def test_exit_handlers(self) -> None:
         self.check("""

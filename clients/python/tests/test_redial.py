@@ -1,7 +1,5 @@
 """When a client dials a node that is down."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import Counter

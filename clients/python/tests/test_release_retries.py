@@ -1,7 +1,5 @@
 """Releases and cancels whose responses are late, lost or refused."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

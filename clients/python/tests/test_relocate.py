@@ -1,7 +1,5 @@
 """Which connections a client keeps when a name moves, and which certificates it accepts then."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import os

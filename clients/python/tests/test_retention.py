@@ -1,7 +1,5 @@
 """A call that has returned does not keep its caller's context variables alive."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import unittest

@@ -1,7 +1,5 @@
 """Django in real WSGI servers. The interpreter must be that of the runtime wsgi-servers in tools/runtimes/versions."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

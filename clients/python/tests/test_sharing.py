@@ -1,7 +1,5 @@
 """Lock objects that several callers use, decorators, and locks on several keys."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import signal

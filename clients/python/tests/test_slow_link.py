@@ -1,7 +1,5 @@
 """A TLS handshake that has begun to answer gets no further attempts, which would take its bandwidth."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

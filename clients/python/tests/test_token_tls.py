@@ -1,7 +1,5 @@
 """An auth token turns TLS on, except for loopback addresses."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 import tempfile

@@ -1,16 +1,12 @@
 """Runs blocking calls, which may wait for each other, from a coroutine."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
-async def in_own_thread(function: Callable[..., T], *arguments: Any) -> T:
+async def in_own_thread[T](function: Callable[..., T], *arguments: Any) -> T:
     """A shared ThreadPoolExecutor can overcount its idle threads, and then queues a call behind those that block."""
     pool = ThreadPoolExecutor(1)
     result = pool.submit(function, *arguments)

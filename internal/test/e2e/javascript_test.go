@@ -30,20 +30,21 @@ func runInJSClientDir(t *testing.T, env []string, command string, args ...string
 	return string(out)
 }
 
-// Type-check the sources against index.d.ts, and then index.d.ts as users see it, without Node's
-// types. The newest TypeScript checks index.d.ts too, and the service example.
+// Type-check the sources against index.d.ts, then index.d.ts as users see it, with and without Node's
+// types, and the service example.
 func TestJavaScriptTypes(t *testing.T) {
 	t.Parallel()
-	harness.Need(t, "node")
-	runInJSClientDir(t, nil, "tsc", "--project", "test/types")
-	runInJSClientDir(t, nil, "tsc", "--project", "test/types/tsconfig.usage.json")
-	t.Run("newest", func(t *testing.T) {
-		node := harness.PinnedRuntime(t, "node")
-		tools := filepath.Join(node.Dir(t), "tools")
-		runJSFile(t, node, jsTypesTest, "TEST_JS_TOOLS="+tools)
-		runInJSClientDir(t, nil, node.Program(t, "node"), tools+"/node_modules/typescript/bin/tsc", "--noEmit", "--strict", "--allowJs", "--checkJs",
-			"--module", "nodenext", "--types", "node", "--typeRoots", tools+"/node_modules/@types", serviceDir+"/node/main.mjs")
-	})
+	node := harness.PinnedRuntime(t, "node")
+	tools := filepath.Join(node.Dir(t), "tools")
+	tsc := func(args ...string) {
+		t.Helper()
+		runInJSClientDir(t, []string{node.PathEnv(t)}, tools+"/node_modules/.bin/tsc", args...)
+	}
+	tsc("--project", "test/types")
+	tsc("--project", "test/types/tsconfig.usage.json")
+	runJSFile(t, node, jsTypesTest, "TEST_JS_TOOLS="+tools)
+	tsc("--noEmit", "--strict", "--allowJs", "--checkJs", "--module", "nodenext", "--types", "node",
+		"--typeRoots", tools+"/node_modules/@types", serviceDir+"/node/main.mjs")
 }
 
 const jsTypesTest = "test/tools/types.test.js"
@@ -54,7 +55,6 @@ func TestJavaScriptClient(t *testing.T) {
 	t.Parallel()
 	for _, node := range harness.Runtimes(t, "node") {
 		t.Run(node.Name, func(t *testing.T) {
-			gateUsesOldest(t, node)
 			runJSTests(t, node, "test/*.test.js")
 		})
 	}
@@ -84,6 +84,8 @@ func runJSTests(t *testing.T, node harness.Runtime, pattern string, env ...strin
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			if file == "test/package.test.js" {
 				harness.FullTier(t)
+				runJSFile(t, node, file, "TEST_JS_TOOLS="+filepath.Join(harness.PinnedRuntime(t, "node").Dir(t), "tools"))
+				return
 			}
 			runJSFile(t, node, file, env...)
 		})

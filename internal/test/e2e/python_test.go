@@ -18,14 +18,6 @@ import (
 // hangTimeout limits one file of a client's suite, or one run of a tool.
 const hangTimeout = 10 * time.Minute
 
-// gateUsesOldest leaves a suite on the newest runtime to the full tier. The gate tests conformance there.
-func gateUsesOldest(t *testing.T, runtime harness.Runtime) {
-	t.Helper()
-	if strings.HasSuffix(runtime.Name, "-newest") {
-		harness.FullTier(t)
-	}
-}
-
 // runInPythonClientDir runs a command in the Python client's directory and returns its output.
 func runInPythonClientDir(t *testing.T, env []string, command ...string) string {
 	t.Helper()
@@ -52,6 +44,7 @@ func TestPythonTypes(t *testing.T) {
 	t.Run("mypy", func(t *testing.T) {
 		runMypy(t, append(public, "../../examples/python", "../../examples/testing/python")...)
 	})
+	t.Run("mypy-3.14", func(t *testing.T) { runMypy(t, "--python-version=3.14", "holdfast") }) // the full tier runs it there
 	t.Run("mypy-service", func(t *testing.T) { runMypy(t, serviceDir+"/python/main.py") })
 	t.Run("mypy-packaging", func(t *testing.T) { runMypy(t, "--exclude=test_", "../../tools/packages") })
 	t.Run("pyright", func(t *testing.T) {
@@ -75,7 +68,6 @@ func TestPythonClient(t *testing.T) {
 	files := slices.DeleteFunc(pythonFiles(t, "tests/test*.py"), func(file string) bool { return slices.Contains(frameworks, file) })
 	for _, python := range harness.Runtimes(t, "python") {
 		t.Run(python.Name, func(t *testing.T) {
-			gateUsesOldest(t, python)
 			runPythonTests(t, python, files)
 		})
 	}
@@ -84,7 +76,7 @@ func TestPythonClient(t *testing.T) {
 // frameworkTests matches the tests that import the libraries of tools/runtimes/libraries.txt.
 const frameworkTests = "tests/test_frameworks*.py"
 
-// sampleTests also needs tools/runtimes/tools.txt, which only the newest Python has.
+// sampleTests also needs tools/runtimes/tools.txt, which only the runtime "python" has.
 const sampleTests = "tests/test_frameworks_samples.py"
 
 func TestPythonFrameworkSamples(t *testing.T) {
@@ -105,15 +97,7 @@ func TestPythonFrameworks(t *testing.T) {
 	t.Parallel()
 	harness.Need(t, "redis-server")
 	files := slices.DeleteFunc(pythonFiles(t, frameworkTests), func(file string) bool { return file == sampleTests })
-	for _, python := range harness.Runtimes(t, "python") {
-		if python.System() || python.Name == "python-free-threaded" { // gevent needs the GIL
-			continue
-		}
-		t.Run(python.Name, func(t *testing.T) {
-			gateUsesOldest(t, python)
-			runPythonTests(t, python, files)
-		})
-	}
+	runPythonTests(t, harness.PinnedRuntime(t, "python"), files)
 }
 
 func runPythonTests(t *testing.T, python harness.Runtime, files []string) {
