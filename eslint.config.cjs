@@ -5,7 +5,7 @@ const globals = require("globals");
 module.exports = [
   js.configs.recommended,
   {
-    languageOptions: { ecmaVersion: 2022, globals: { ...globals.node, ...globals.browser } },
+    languageOptions: { ecmaVersion: 2026, globals: { ...globals.node, ...globals.browser } },
     rules: {
       eqeqeq: ["error", "smart"],
       "no-constant-condition": ["error", { checkLoops: "all" }],

@@ -10,17 +10,16 @@
  * At the end of an `await using` block, a lost lock throws `LOST`. If the block has thrown too, you get a `SuppressedError` whose
  * `error` is the `LOST`.
  *
- * A bundler such as that of Next.js can load two copies of the package, as can mixing `import` and `require()` before Node 20.19
- * and 22.12. `instanceof HoldfastError` and `tryWithLock` work across copies.
+ * A bundler such as that of Next.js can load two copies of the package. `instanceof HoldfastError` and `tryWithLock` work
+ * across copies.
  *
  * The fake timers of Jest, Vitest, Sinon and `node:test` do not affect the client, which also works in Jest's jsdom environment.
  * Those of `bun test` stop every clock, so an expired lock would count as held. Pass Sinon `toNotFake: ["nextTick"]`, because
- * Node's sockets need the real one. On Node 18, if you load the module under the fake timers of Sinon, Vitest or `node:test`, close
- * the client, or the process stays alive.
+ * Node's sockets need the real one.
  */
 
 declare global {
-  // For `await using`; TypeScript has it by itself from 5.2 on.
+  // For `await using`, and for programs whose `lib` lacks `esnext.disposable`.
   interface SymbolConstructor {
     readonly asyncDispose: unique symbol;
   }

@@ -161,6 +161,5 @@ function bundle(locks) {
     const errors = results.flatMap((result) => (result.status === "rejected" ? [result.reason] : []));
     if (errors.length > 0) throw errors.find(({ code }) => code === "LOST") ?? errors[0];
   };
-  const disposable = Symbol.asyncDispose ? { [Symbol.asyncDispose]: release } : {};
-  return /** @type {any} */ (Object.assign([...locks], { release }, disposable));
+  return /** @type {any} */ (Object.assign([...locks], { release, [Symbol.asyncDispose]: release }));
 }

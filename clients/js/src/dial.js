@@ -120,7 +120,7 @@ export function dial(address, settings, { onSocket, onResolved, isIdle, refusal,
  */
 function open({ host, port, ip }, tls) {
   const onread = reuseReadBuffer((chunk) => opened.socket.emit("data", chunk));
-  // Node 18 would only try the first address of a name: "localhost" may be ::1 there, and the node on 127.0.0.1.
+  // Try every address of a name, whatever the process's default: "localhost" may be ::1 first, and the node on 127.0.0.1.
   const options = { host: ip ?? host, port, autoSelectFamily: true, autoSelectFamilyAttemptTimeout: 1000, onread };
   const opened = tls ? connectTls(host, tls, options) : { socket: net.connect(options) };
   return opened;

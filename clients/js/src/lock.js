@@ -55,15 +55,8 @@ export class Lock {
       return Promise.reject(error);
     }
   }
-}
 
-if (Symbol.asyncDispose) {
-  Object.defineProperty(Lock.prototype, Symbol.asyncDispose, {
-    /** @this {Lock} */
-    value() {
-      return this.release();
-    },
-    configurable: true,
-    writable: true,
-  });
+  [Symbol.asyncDispose]() {
+    return this.release();
+  }
 }

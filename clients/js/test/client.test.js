@@ -256,12 +256,17 @@ test("close", async () => {
   await node.waiting(key, 0);
 });
 
-test("await using", { skip: !Symbol.asyncDispose && "this Node has no such symbol" }, async () => {
+test("await using", async () => {
   const other = new Client(node.address);
-  const lock = await other.acquire(newKey());
-  await lock[Symbol.asyncDispose]();
-  assert.equal((await node.lock(lock.key)).state, "free");
-  await other[Symbol.asyncDispose]();
+  const key = newKey();
+  {
+    await using disposed = other;
+    {
+      await using lock = await disposed.acquire(key);
+      assert.ok(lock.held);
+    }
+    assert.equal((await node.lock(key)).state, "free");
+  }
   await assert.rejects(other.acquire("k"), { code: "CLOSED" });
 });
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { after, before, mock, test } from "node:test";
+import { after, before, test } from "node:test";
 import { runInNewContext } from "node:vm";
 import { Client } from "../src/index.js";
 import { Node } from "./nodes.js";
@@ -20,13 +20,11 @@ function run(t, main, ...flags) {
 
 const FAKES = {
   "stopped globals": `require("./faked.cjs").stopGlobals`,
-  ...(mock.timers && {
-    "the mock timers of node:test": `() => {
-      const { timers } = require("node:test").mock;
-      timers.enable();
-      return () => timers.reset();
-    }`,
-  }),
+  "the mock timers of node:test": `() => {
+    const { timers } = require("node:test").mock;
+    timers.enable();
+    return () => timers.reset();
+  }`,
 };
 
 for (const [name, fake] of Object.entries(FAKES)) {
@@ -46,7 +44,7 @@ test("a client that was loaded under fake timers reconnects, and lets the proces
     let failures = 2;
     net.connect = (options) => (failures-- > 0 ? connect(options).destroy() : connect(options));
     const client = new (require("holdfast").Client)(process.env.ADDRESS, { reconnectMs: 10, patience: true });
-    client.withLock("reconnected", () => console.log("granted")).then(() => process.version.startsWith("v18.") && client.close());`;
+    client.withLock("reconnected", () => console.log("granted"));`;
   assert.equal(await run(t, main), "granted");
 });
 

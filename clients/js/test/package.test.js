@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { Node } from "./nodes.js";
+import { needs, tool } from "./project.js";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const scratch = mkdtempSync(join(tmpdir(), "holdfast-package-"));
@@ -19,9 +20,8 @@ after(async () => {
   rmSync(scratch, { recursive: true });
 });
 
-// Newer versions of Node can require an ES module, which would hide that Node 18 cannot.
-const REQUIRES_MODULES = Boolean(process.features.require_module);
-const LIKE_NODE_18 = REQUIRES_MODULES ? ["--no-experimental-require-module"] : [];
+// With this flag require() loads the CommonJS files, as in Jest's default mode.
+const COMMONJS_ONLY = "--no-require-module";
 
 const USE = `new Client(process.argv[2]).withLock("package", (lock) => console.log(lock instanceof Lock));`;
 
@@ -76,21 +76,24 @@ function createProject(name, files) {
 }
 
 for (const [name, source] of Object.entries(SOURCES)) {
-  test(`installed from ${name}`, () => {
+  test(`installed from ${name}`, needs("TEST_JS_TOOLS"), () => {
     const project = createProject(name, { "package.json": "{}", "typed.cts": TYPED, "typed.mts": TYPED, ...PROGRAMS });
     run(project, "npm", "install", "--silent", "--no-audit", source());
 
     for (const program of ["imported.mjs", "required.cjs"]) {
-      assert.equal(run(project, process.execPath, ...LIKE_NODE_18, program, node.address), "true");
+      assert.equal(run(project, process.execPath, program, node.address), "true");
+      assert.equal(run(project, process.execPath, COMMONJS_ONLY, program, node.address), "true");
     }
-    assert.equal(run(project, process.execPath, "both.cjs"), String(REQUIRES_MODULES));
-    assert.equal(run(project, process.execPath, ...LIKE_NODE_18, "-p", `typeof require("holdfast/testing").startServer`), "function");
-    run(project, "tsc", "--noEmit", "--strict", "--module", "node16", "--target", "es2022", "typed.cts", "typed.mts");
+    assert.equal(run(project, process.execPath, "both.cjs"), "true");
+    assert.equal(run(project, process.execPath, COMMONJS_ONLY, "-p", `typeof require("holdfast/testing").startServer`), "function");
+    for (const module of ["node16", "nodenext"]) {
+      run(project, process.execPath, tool("typescript/bin/tsc"), "--noEmit", "--strict", "--module", module, "typed.cts", "typed.mts");
+    }
 
     const esbuild = run(ROOT, "go", "tool", "-modfile=tools/go.mod", "-n", "esbuild");
     for (const [program, format, out, ...flags] of BUNDLES) {
       run(project, esbuild, program, "--bundle", "--platform=node", format, `--outfile=${out}`, "--log-level=error", ...flags);
-      assert.equal(run(project, process.execPath, ...LIKE_NODE_18, out, node.address), "true", [program, format, ...flags].join(" "));
+      assert.equal(run(project, process.execPath, COMMONJS_ONLY, out, node.address), "true", [program, format, ...flags].join(" "));
     }
   });
 }

@@ -5,18 +5,6 @@ import * as written from "../../src/index.js";
 import { startServer } from "../../src/testing.js";
 import { TRY_WITH_LOCK } from "../../src/trywithlock.js";
 
-// Where Node has that symbol these are added when the client is loaded.
-declare module "../../src/client.js" {
-  interface Client {
-    [Symbol.asyncDispose](): Promise<void>;
-  }
-}
-declare module "../../src/lock.js" {
-  interface Lock {
-    [Symbol.asyncDispose](): Promise<void>;
-  }
-}
-
 /** What is declared is there, and takes and returns what is declared. */
 export const there: declared.Client = new written.Client();
 export const fromEnv: typeof declared.Client.fromEnv = written.Client.fromEnv;
