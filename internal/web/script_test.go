@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -354,5 +355,6 @@ func (r *scriptRunner) formatResponse(c *scriptRequest) string {
 	for i, ticket := range r.tickets {
 		body = strings.ReplaceAll(body, ticket, fmt.Sprintf("{T%d}", i+1))
 	}
+	body = strings.ReplaceAll(body, runtime.Version(), "{GO}")
 	return line + " " + strings.TrimSuffix(body, "\n") + "\n"
 }
