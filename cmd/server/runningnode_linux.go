@@ -26,7 +26,7 @@ func (c *unitCopy) protectRunningNode(unit map[string]string) (ports string, err
 		gid, _ = lookUpIDs("group", unit["Group"])
 	}
 	moves := unit["DynamicUser"] == "yes"
-	for _, dir := range strings.Fields(unit["StateDirectory"]) {
+	for dir := range strings.FieldsSeq(unit["StateDirectory"]) {
 		target, _ := os.Readlink("/var/lib/" + dir) // a link if the node has started with DynamicUser=
 		moves = moves || strings.HasPrefix(target, "private/")
 		if info, err := os.Stat("/var/lib/" + dir); err == nil {

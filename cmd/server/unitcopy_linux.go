@@ -156,7 +156,7 @@ func splitCommand(command string) (prefix, program, args string) {
 
 // isThisProgram reports whether the service finds the file of this process at path. No other program is known to start no node.
 func isThisProgram(unit map[string]string, path string) bool {
-	for _, bind := range strings.Fields(unit["BindPaths"] + " " + unit["BindReadOnlyPaths"]) {
+	for bind := range strings.FieldsSeq(unit["BindPaths"] + " " + unit["BindReadOnlyPaths"]) {
 		if parts := strings.Split(bind, ":"); len(parts) > 1 && parts[0] != parts[1] && config.Within(path, parts[1]) {
 			return false
 		}

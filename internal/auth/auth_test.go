@@ -45,7 +45,7 @@ func TestRights(t *testing.T) {
 }
 
 func testToken(name, secret string, s Scope) Token {
-	return Token{Name: name, Hash: HashOf([]byte(secret)), Rights: Rights{Scope: s}}
+	return Token{Name: name, Hash: HashOf([]byte(secret)), Scope: s}
 }
 
 var (
@@ -172,19 +172,19 @@ func TestBadFiles(t *testing.T) {
 	hash := strings.Repeat("ab", 32)
 	good := `{"name":"ci","scopes":["lock"],"sha256":"` + hash + `"}`
 	for text, want := range map[string]string{
-		good:                                        "",
-		good + "\n" + good:                          "line 2: duplicate of the token on line 1",
-		"\nci lock":                                 "line 2: not an object",
-		good + good:                                 "line 1: more than one object",
-		strings.Replace(good, "ci", "", 1):          `name ""`,
-		strings.Replace(good, "ci", "a b", 1):       `name "a b"`,
-		strings.Replace(good, "ci", "token", 1):     "reserved for HOLDFAST_AUTH_TOKEN",
-		strings.Replace(good, `["lock"]`, `[]`, 1):  "no scope",
-		strings.Replace(good, "lock", "admin", 1):   `scope "admin"`,
-		strings.Replace(good, "scopes", "scope", 1): `unknown field "scope"`,
-		strings.Replace(good, hash, hash[2:], 1):    "sha256: must be 64 hex digits",
-		strings.Replace(good, `"sha256"`, `"prefixes":[""],"sha256"`, 1): `prefix ""`,
-		strings.Repeat("x", 10): "line 1",
+		good:                                    "",
+		good + "\n" + good:                      "line 2: duplicate of the token on line 1",
+		"\nci lock":                             "line 2: not an object",
+		good + good:                             "line 1: more than one object",
+		strings.Replace(good, "ci", "", 1):      `name ""`,
+		strings.Replace(good, "ci", "a b", 1):   `name "a b"`,
+		strings.Replace(good, "ci", "token", 1): "reserved for HOLDFAST_AUTH_TOKEN",
+		strings.Replace(good, `["lock"]`, `[]`, 1):                            "no scope",
+		strings.Replace(good, "lock", "admin", 1):                             `scope "admin"`,
+		strings.Replace(good, "scopes", "scope", 1):                           `unknown field "scope"`,
+		strings.Replace(good, hash, hash[2:], 1):                              "sha256: must be 64 hex digits",
+		strings.Replace(good, `"sha256"`, `"prefixes":[""],"sha256"`, 1):      `prefix ""`,
+		strings.Repeat("x", 10):                                               "line 1",
 		strings.Replace(good, `"sha256"`, `"prefixes":["a","b"],"sha256"`, 1): "",
 	} {
 		_, err := Parse([]byte(text))

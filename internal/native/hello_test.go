@@ -18,7 +18,7 @@ import (
 // lockTokens returns auth tokens whose secrets are their names.
 func lockTokens(names ...string) (tokens []auth.Token) {
 	for _, name := range names {
-		tokens = append(tokens, auth.Token{Name: name, Hash: auth.HashOf([]byte(name)), Rights: auth.Rights{Scope: auth.Lock}})
+		tokens = append(tokens, auth.Token{Name: name, Hash: auth.HashOf([]byte(name)), Scope: auth.Lock})
 	}
 	return tokens
 }

@@ -49,8 +49,8 @@ func runScript(t *testing.T, file, text string, transport network) {
 		clients: map[string]*client{}, tokenNames: map[uint64]string{}, closeReported: map[string]bool{},
 	}
 	var got strings.Builder
-	blocks := strings.Split(strings.TrimSpace(text), "\n\n")
-	for _, block := range blocks {
+	blocks := strings.SplitSeq(strings.TrimSpace(text), "\n\n")
+	for block := range blocks {
 		commands, _, found := strings.Cut(block+"\n", "----\n")
 		if !found { // a block that is only a comment
 			got.WriteString(block + "\n\n")
@@ -94,7 +94,7 @@ func scriptConfig(n *node.Config, c *Config) {
 	c.HTTPHint = "http://127.0.0.1:7621"
 	var tokens []auth.Token
 	for _, name := range []string{"", "me", "other"} {
-		tokens = append(tokens, auth.Token{Name: name, Hash: auth.HashOf([]byte(name)), Rights: auth.Rights{Scope: auth.Operate}})
+		tokens = append(tokens, auth.Token{Name: name, Hash: auth.HashOf([]byte(name)), Scope: auth.Operate})
 	}
 	c.Auth = auth.NewGuard(tokens)
 }
@@ -115,7 +115,7 @@ type commandArgs struct {
 
 func parseCommand(t testing.TB, line string) commandArgs {
 	a := commandArgs{t: t, named: map[string]string{}}
-	for _, w := range strings.Fields(line) {
+	for w := range strings.FieldsSeq(line) {
 		if name, value, ok := strings.Cut(w, "="); ok {
 			if s, err := strconv.Unquote(`"` + strings.Trim(value, `"`) + `"`); err == nil {
 				value = s

@@ -24,8 +24,8 @@ func TestMain(m *testing.M) {
 func fillRandom(v reflect.Value, r *rand.Rand) {
 	switch v.Kind() {
 	case reflect.Struct:
-		for i := range v.NumField() {
-			fillRandom(v.Field(i), r)
+		for _, field := range v.Fields() {
+			fillRandom(field, r)
 		}
 	case reflect.Slice:
 		n := 1 + r.IntN(3)

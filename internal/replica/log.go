@@ -3,6 +3,7 @@ package replica
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"sort"
 )
 
@@ -219,14 +220,14 @@ func (l *eventLog) pruneMarks() {
 // cursorAfter returns the cursor of the event after position p. It returns false if p is not in the
 // log, or if that event is joined to the one at p, since no state can stop between the two.
 func (l *eventLog) cursorAfter(p Position) (logCursor, bool) {
-	for i := len(l.epochs) - 1; i >= 0; i-- {
-		if l.epochs[i].epoch != p.Epoch {
+	for i, e := range slices.Backward(l.epochs) {
+		if e.epoch != p.Epoch {
 			continue
 		}
-		if p.Seq > Seq(l.epochEnd(i)-l.epochs[i].start) {
+		if p.Seq > Seq(l.epochEnd(i)-e.start) {
 			return logCursor{}, false
 		}
-		return l.cursorAtIndex(l.epochs[i].start + int64(p.Seq))
+		return l.cursorAtIndex(e.start + int64(p.Seq))
 	}
 	return logCursor{}, false
 }

@@ -290,8 +290,8 @@ func (m *peerMesh) replacePeer(l *link, h *Hello) {
 
 // checkLinks closes silent links and resolves name conflicts.
 func (m *peerMesh) checkLinks() {
-	for i := len(m.links) - 1; i >= 0; i-- {
-		if l := m.links[i]; l.peer == Nobody && m.now.Sub(l.openedAt) >= m.cfg.FailureTimeout {
+	for _, l := range slices.Backward(m.links) {
+		if l.peer == Nobody && m.now.Sub(l.openedAt) >= m.cfg.FailureTimeout {
 			m.closeLink(l.id, "no hello within the failure-detection timeout")
 		}
 	}

@@ -57,7 +57,7 @@ func runScenario(t *testing.T, text string) string {
 		commands = strings.TrimRight(commands, "\n")
 		s.out.Reset()
 		run := false
-		for _, line := range strings.Split(commands, "\n") {
+		for line := range strings.SplitSeq(commands, "\n") {
 			if line != "" && !strings.HasPrefix(line, "#") {
 				run = true
 				s.runCommand(strings.Fields(line))

@@ -13,7 +13,7 @@ import (
 )
 
 func TestWaitingAcquireLosesItsRights(t *testing.T) {
-	narrowed := []auth.Token{{Name: "ci", Hash: auth.HashOf([]byte("s3cret")), Rights: auth.Rights{Scope: auth.Lock, Prefixes: []string{"other/"}}}}
+	narrowed := []auth.Token{{Name: "ci", Hash: auth.HashOf([]byte("s3cret")), Scope: auth.Lock, Prefixes: []string{"other/"}}}
 	for name, c := range map[string]struct {
 		query, want string
 		tokens      []auth.Token

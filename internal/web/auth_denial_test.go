@@ -276,7 +276,7 @@ func secretOf(caller string) string {
 }
 
 func tokenFor(name string, scope auth.Scope, prefixes ...string) auth.Token {
-	return auth.Token{Name: name, Hash: auth.HashOf([]byte(secretOf(name))), Rights: auth.Rights{Scope: scope, Prefixes: prefixes}}
+	return auth.Token{Name: name, Hash: auth.HashOf([]byte(secretOf(name))), Scope: scope, Prefixes: prefixes}
 }
 
 func withDenialFixture(t *testing.T, test func(*denialFixture)) {

@@ -131,7 +131,7 @@ func TestWebSocketEndsWithCookie(t *testing.T) {
 // only locks stays open.
 func TestWatcherClosedWhenReadScopeIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		both := auth.Token{Name: "alice", Hash: auth.HashOf([]byte("s3cret-a")), Rights: auth.Rights{Scope: auth.Read | auth.Lock}}
+		both := auth.Token{Name: "alice", Hash: auth.HashOf([]byte("s3cret-a")), Scope: auth.Read | auth.Lock}
 		guard := auth.NewGuard([]auth.Token{both})
 		p := newPipeServer(t, Config{Auth: guard})
 		defer p.shutdown()

@@ -50,8 +50,8 @@ func parseCursor(v params.Value) (cursor, error) {
 	}
 	b, err := base64.RawURLEncoding.Strict().DecodeString(s)
 	r := cursorReader{rest: b, failed: err != nil}
-	c := cursor{column: r.readText(), desc: r.readUint8() == 1, epoch: locks.Token(r.readUvarint())}
-	c.Position = order.Position{Number: r.readVarint(), Text: r.readText(), Key: r.readText()}
+	c := cursor{column: r.readText(), desc: r.readUint8() == 1, epoch: locks.Token(r.readUvarint()),
+		Position: order.Position{Number: r.readVarint(), Text: r.readText(), Key: r.readText()}}
 	if len(r.rest) > 0 {
 		c.index = r.readUvarint()
 	}

@@ -63,8 +63,8 @@ func TestCursorOfAnotherSort(t *testing.T) {
 
 // FuzzCursor checks that every accepted cursor encodes back to the same text.
 func FuzzCursor(f *testing.F) {
-	f.Add(cursor{column: "lease", desc: true, epoch: 8, Position: order.Position{Number: order.None, Text: "o", Key: "k"}}.String())
-	f.Add(cursor{column: "key", Position: order.Position{Key: strings.Repeat("k", 1024)}}.String())
+	f.Add(cursor{column: "lease", desc: true, epoch: 8, Number: order.None, Text: "o", Key: "k"}.String())
+	f.Add(cursor{column: "key", Key: strings.Repeat("k", 1024)}.String())
 	f.Add("")
 	f.Add("A2tleQAIAAADYS8x=")
 	f.Fuzz(func(t *testing.T, text string) {
@@ -80,7 +80,7 @@ func FuzzCursor(f *testing.F) {
 }
 
 func TestMalformedCursorsAreRejected(t *testing.T) {
-	good := cursor{column: "key", epoch: 8, Position: order.Position{Key: "k"}}
+	good := cursor{column: "key", epoch: 8, Key: "k"}
 	raw, err := base64.RawURLEncoding.DecodeString(good.String())
 	if err != nil {
 		t.Fatal(err)

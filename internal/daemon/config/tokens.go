@@ -28,7 +28,7 @@ func (c *Config) Tokens() (all []auth.Token, err error) {
 	}
 	if c.AuthToken != "" {
 		all = append(all, auth.Token{
-			Name: auth.SharedTokenName, Hash: auth.HashOf([]byte(c.AuthToken)), Rights: auth.Rights{Scope: auth.Operate}, Grace: singleTokenGrace,
+			Name: auth.SharedTokenName, Hash: auth.HashOf([]byte(c.AuthToken)), Scope: auth.Operate, Grace: singleTokenGrace,
 		})
 	}
 	return all, nil

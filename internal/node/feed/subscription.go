@@ -2,6 +2,7 @@ package feed
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,12 +29,7 @@ func (f *Filter) matches(notice *Notice) bool {
 }
 
 func (f *Filter) includesType(t Type) bool {
-	for _, wanted := range f.Types {
-		if wanted == t {
-			return true
-		}
-	}
-	return len(f.Types) == 0
+	return slices.Contains(f.Types, t) || len(f.Types) == 0
 }
 
 // Batch is the result of one call to Subscription.Next.

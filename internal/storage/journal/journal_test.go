@@ -98,7 +98,7 @@ func replayState(t *testing.T, l *Log) (map[int]int, replica.Position) {
 	t.Helper()
 	state, last := map[int]int{}, replica.Position{}
 	err := l.Replay(func(_ replica.Time, at replica.Position, entry []byte) error {
-		for _, line := range strings.Split(string(entry), ";") {
+		for line := range strings.SplitSeq(string(entry), ";") {
 			var key, value int
 			if line == "clear" {
 				state = map[int]int{}

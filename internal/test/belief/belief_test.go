@@ -125,9 +125,9 @@ func newWorld(s setup, net *lockedRand, trace io.Writer) (w *world, stop func())
 	ctx, cancel := context.WithCancel(context.Background())
 	w = &world{
 		setup: s, nodes: maxNodes, lossOneIn: s.number("loss-one-in"), ctx: ctx, began: time.Now(), netRand: net, ledger: newLedger(),
-		faultComes: make(chan struct{}), usage: usage{rates: map[int]*requestRate{}}, trace: trace,
-		network: network{listeners: map[endpoint]*listener{}, cutUntil: map[[2]int]time.Time{}, backlogs: map[[2]int]span{}, lastHost: balancerHost,
-			isolatedUntil: map[int]time.Time{}},
+		faultComes: make(chan struct{}), rates: map[int]*requestRate{}, trace: trace,
+		listeners: map[endpoint]*listener{}, cutUntil: map[[2]int]time.Time{}, backlogs: map[[2]int]span{}, lastHost: balancerHost,
+		isolatedUntil: map[int]time.Time{},
 	}
 	if s.is("mode", "single") {
 		w.nodes = 1

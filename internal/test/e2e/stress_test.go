@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"net"
+	"slices"
 	"sort"
 	"sync"
 	"testing"
@@ -132,12 +133,12 @@ func checkFIFOOrder(t *testing.T, grants [][]grantRecord, keys int) {
 		// token.
 		sort.Slice(all, func(i, j int) bool { return all[i].token < all[j].token })
 		earliest := time.Time{} // earliest queuedAt among the higher tokens
-		for i := len(all) - 1; i >= 0; i-- {
-			if !earliest.IsZero() && earliest.Before(all[i].sentAt) {
-				t.Errorf("token %d was granted before one that the server had read %v earlier", all[i].token, all[i].sentAt.Sub(earliest))
+		for _, a := range slices.Backward(all) {
+			if !earliest.IsZero() && earliest.Before(a.sentAt) {
+				t.Errorf("token %d was granted before one that the server had read %v earlier", a.token, a.sentAt.Sub(earliest))
 			}
-			if earliest.IsZero() || all[i].queuedAt.Before(earliest) {
-				earliest = all[i].queuedAt
+			if earliest.IsZero() || a.queuedAt.Before(earliest) {
+				earliest = a.queuedAt
 			}
 			pairs++
 		}

@@ -33,9 +33,9 @@ type ackedWaiter struct {
 // queueAt returns a key's queue at a position, according to the active node's events.
 func (c *checker) queueAt(at replica.Position, key string) []locks.Ticket {
 	all := c.queueHistory[epochKey{at.Epoch, key}]
-	for i := len(all) - 1; i >= 0; i-- {
-		if all[i].fromSeq <= at.Seq {
-			return all[i].tickets
+	for _, a := range slices.Backward(all) {
+		if a.fromSeq <= at.Seq {
+			return a.tickets
 		}
 	}
 	return nil

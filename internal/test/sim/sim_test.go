@@ -26,7 +26,7 @@ var (
 func TestSimulation(t *testing.T) {
 	if *singleSeed != 0 {
 		s := newSimulation(*singleSeed)
-		for _, f := range strings.Split(*omittedFaults, ",") {
+		for f := range strings.SplitSeq(*omittedFaults, ",") {
 			var i int
 			if n, _ := fmt.Sscan(f, &i); n == 1 {
 				s.skippedFaults[i] = true

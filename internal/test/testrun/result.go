@@ -116,7 +116,7 @@ func (r *result) findFailures(exit error) {
 // addPackageFailure reports a package that failed although none of its tests did, or whose tests
 // were cut short: a build error, a leaked goroutine, a timeout or a crash.
 func (r *result) addPackageFailure(p *test) {
-	var output string
+	var output strings.Builder
 	explained, cutShort := false, false
 	for _, t := range r.tests {
 		switch {
@@ -127,11 +127,11 @@ func (r *result) addPackageFailure(p *test) {
 			cutShort = true
 		case t.outcome == "":
 			cutShort = true
-			output += t.name + " did not finish\n" + t.output.String()
+			output.WriteString(t.name + " did not finish\n" + t.output.String())
 		}
 	}
 	if cutShort || !explained {
-		r.addFailure(p.testID, r.other+output+p.output.String())
+		r.addFailure(p.testID, r.other+output.String()+p.output.String())
 	}
 }
 
@@ -141,13 +141,13 @@ func (r *result) addTestFailure(top *test) {
 	if top.outcome == "" {
 		return // part of its package's failure
 	}
-	var output string
+	var output strings.Builder
 	var leaves []testID
 	for _, t := range r.tests {
 		if t.top() != top.testID || !t.failed() {
 			continue
 		}
-		output += t.output.String()
+		output.WriteString(t.output.String())
 		leaves = slices.DeleteFunc(leaves, func(id testID) bool { return strings.HasPrefix(t.name, id.name+"/") })
 		leaves = append(leaves, t.testID)
 	}
@@ -155,7 +155,7 @@ func (r *result) addTestFailure(top *test) {
 	if len(leaves) == 1 {
 		id = leaves[0]
 	}
-	r.addFailure(id, output)
+	r.addFailure(id, output.String())
 }
 
 func (r *result) addFailure(id testID, output string) {

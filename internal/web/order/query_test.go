@@ -78,7 +78,7 @@ func TestPagesOfEveryOrder(t *testing.T) {
 		for i := range Columns {
 			for _, desc := range []bool{false, true} {
 				for _, size := range []int{1, 7, 50, 500} {
-					q := Query{Filter: Filter{MinWaiters: 1}, Column: &Columns[i], Desc: desc, Size: size}
+					q := Query{MinWaiters: 1, Column: &Columns[i], Desc: desc, Size: size}
 					t.Run(fmt.Sprintf("%d %s %v %d", seed, q.Column.Name, desc, size), func(t *testing.T) { checkPagingBothWays(t, rows, q) })
 				}
 			}

@@ -8,7 +8,7 @@ import (
 
 func TestMostSimilar(t *testing.T) {
 	labels := labelSet{}
-	for _, label := range strings.Fields("report reports nightly-report web-1/billing:4711 отчёт db 12345 w-1 w-2 w-3 w-4 w-5 w-6") {
+	for label := range strings.FieldsSeq("report reports nightly-report web-1/billing:4711 отчёт db 12345 w-1 w-2 w-3 w-4 w-5 w-6") {
 		labels.add(label)
 	}
 	for name, want := range map[string]string{

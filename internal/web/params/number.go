@@ -1,11 +1,10 @@
 package params
 
 import (
+	"encoding/json/jsontext"
 	"math"
 	"strconv"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // isNumber reports whether text is exactly one JSON number.

@@ -65,7 +65,7 @@ func TestFirstStepDoesNotReturn(t *testing.T) {
 func TestFirstStepCommands(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, func(c *web.Config) {
-		c.Auth = auth.NewGuard([]auth.Token{{Name: "ann", Hash: auth.HashOf([]byte("s3cret")), Rights: auth.Rights{Scope: auth.Operate}}})
+		c.Auth = auth.NewGuard([]auth.Token{{Name: "ann", Hash: auth.HashOf([]byte("s3cret")), Scope: auth.Operate}})
 		c.BasePath = "/locks"
 	})
 	const advertised = "http://10.0.0.1:7621"

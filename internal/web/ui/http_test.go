@@ -109,7 +109,7 @@ func TestNotFoundPage(t *testing.T) {
 // force a release.
 func TestUnauthenticated(t *testing.T) {
 	s := newFixture(t, func(c *web.Config) {
-		c.Auth = auth.NewGuard([]auth.Token{{Name: "alice", Hash: auth.HashOf([]byte("correct-horse")), Rights: auth.Rights{Scope: auth.Read}}})
+		c.Auth = auth.NewGuard([]auth.Token{{Name: "alice", Hash: auth.HashOf([]byte("correct-horse")), Scope: auth.Read}})
 	})
 	s.hold("k", time.Hour)
 	for _, path := range []string{"/", "/ui/locks", "/ui/force?key=k&token=1", "/ui/nothing", "/nothing"} {
@@ -143,8 +143,8 @@ func TestUnauthenticated(t *testing.T) {
 func TestTokensAreForOperators(t *testing.T) {
 	s := newFixture(t, func(c *web.Config) {
 		c.Auth = auth.NewGuard([]auth.Token{
-			{Name: "alice", Hash: auth.HashOf([]byte("reads")), Rights: auth.Rights{Scope: auth.Read | auth.Lock}},
-			{Name: "olga", Hash: auth.HashOf([]byte("operates")), Rights: auth.Rights{Scope: auth.Operate}},
+			{Name: "alice", Hash: auth.HashOf([]byte("reads")), Scope: auth.Read | auth.Lock},
+			{Name: "olga", Hash: auth.HashOf([]byte("operates")), Scope: auth.Operate},
 		})
 	})
 	watch, err := s.node.Feed().Subscribe(feed.Filter{Traffic: true})
@@ -168,7 +168,7 @@ func TestTokensAreForOperators(t *testing.T) {
 func TestPrefixLimitedToken(t *testing.T) {
 	s := newFixture(t, func(c *web.Config) {
 		c.Auth = auth.NewGuard([]auth.Token{
-			{Name: "some", Hash: auth.HashOf([]byte("some")), Rights: auth.Rights{Scope: auth.Operate, Prefixes: []string{"mine/"}}},
+			{Name: "some", Hash: auth.HashOf([]byte("some")), Scope: auth.Operate, Prefixes: []string{"mine/"}},
 		})
 	})
 	watch, err := s.node.Feed().Subscribe(feed.Filter{Traffic: true})

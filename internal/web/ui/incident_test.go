@@ -30,7 +30,7 @@ func (s *fixture) acquireAs(owner, key string, slots uint16, flags locks.Flags) 
 }
 
 func withLimitedToken(c *web.Config) {
-	c.Auth = auth.NewGuard([]auth.Token{{Name: "some", Hash: auth.HashOf([]byte("some")), Rights: auth.Rights{Scope: auth.Read, Prefixes: []string{"mine/"}}}})
+	c.Auth = auth.NewGuard([]auth.Token{{Name: "some", Hash: auth.HashOf([]byte("some")), Scope: auth.Read, Prefixes: []string{"mine/"}}})
 }
 
 func TestEveryPageLeadsWithHealth(t *testing.T) {

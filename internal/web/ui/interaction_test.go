@@ -255,7 +255,7 @@ func TestPollingWithoutWebSocket(t *testing.T) {
 
 // An open page whose session is revoked shows the sign-in form instead of stale data.
 func TestRevokedSessionShowsSignIn(t *testing.T) {
-	known := []auth.Token{{Name: "alice", Hash: auth.HashOf([]byte("correct-horse")), Rights: auth.Rights{Scope: auth.Read}}}
+	known := []auth.Token{{Name: "alice", Hash: auth.HashOf([]byte("correct-horse")), Scope: auth.Read}}
 	for _, path := range []string{"/ui/locks", "/ui/history"} { // with and without live updates
 		guard := auth.NewGuard(known)
 		s := newFixture(t, func(c *web.Config) { c.Auth = guard })

@@ -3,6 +3,7 @@ package ui
 import (
 	"encoding/base64"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -138,9 +139,7 @@ func parseSearch(folder, text string) (prefix, pattern string) {
 // the parameter.
 func (q *keysQuery) urlWith(pairs ...string) string {
 	v := url.Values{}
-	for name, texts := range q.values {
-		v[name] = texts
-	}
+	maps.Copy(v, q.values)
 	for i := 0; i < len(pairs); i += 2 {
 		v.Set(pairs[i], pairs[i+1])
 		if pairs[i+1] == "" {

@@ -150,8 +150,8 @@ func TestReaderGetsNoOperatorRowID(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, func(c *web.Config) {
 		c.Auth = auth.NewGuard([]auth.Token{
-			{Name: "reader", Hash: auth.HashOf([]byte("reader")), Rights: auth.Rights{Scope: auth.Read}},
-			{Name: "operator", Hash: auth.HashOf([]byte("operator")), Rights: auth.Rights{Scope: auth.Operate}},
+			{Name: "reader", Hash: auth.HashOf([]byte("reader")), Scope: auth.Read},
+			{Name: "operator", Hash: auth.HashOf([]byte("operator")), Scope: auth.Operate},
 		})
 	})
 	s.hold("k", time.Hour)

@@ -56,7 +56,7 @@ func TestDescribeResizeToFewerSlots(t *testing.T) {
 
 func TestDescribeNextEvent(t *testing.T) {
 	holder := func(lease time.Duration) locks.HolderView { return locks.HolderView{Lease: lease} }
-	finished := locks.HolderView{Lease: time.Minute, Liveness: locks.Liveness{Finished: true}}
+	finished := locks.HolderView{Lease: time.Minute, Finished: true}
 	waiter := func(owner string, wait time.Duration) locks.WaiterView {
 		return locks.WaiterView{Origin: locks.Origin{Owner: owner}, Wait: wait}
 	}
@@ -64,9 +64,9 @@ func TestDescribeNextEvent(t *testing.T) {
 		view locks.KeyView
 		want string
 	}{
-		{locks.KeyView{HoldersTotal: 1, Holders: []locks.HolderView{{Lease: time.Minute, Liveness: locks.Liveness{Connection: locks.Connected}}}},
+		{locks.KeyView{HoldersTotal: 1, Holders: []locks.HolderView{{Lease: time.Minute, Connection: locks.Connected}}},
 			"Its holder keeps it for as long as it extends the lease, which has 1m left."},
-		{locks.KeyView{HoldersTotal: 1, Holders: []locks.HolderView{{Lease: time.Minute, Liveness: locks.Liveness{Connection: locks.Disconnected}}}},
+		{locks.KeyView{HoldersTotal: 1, Holders: []locks.HolderView{{Lease: time.Minute, Connection: locks.Disconnected}}},
 			"Unless its holder returns, the lease expires in 1m."},
 		{locks.KeyView{}, "The next request for this key is granted immediately."},
 		{locks.KeyView{WaitersTotal: 1, Waiters: []locks.WaiterView{waiter("w", 0)}}, "It is about to be granted to the first waiter."},
@@ -206,10 +206,9 @@ func TestClientsPage(t *testing.T) {
 	now := time.Now()
 	var clients []node.ClientDetail
 	for i := range 700 {
-		clients = append(clients, node.ClientDetail{Waiting: i % 7, Client: node.Client{
+		clients = append(clients, node.ClientDetail{Waiting: i % 7,
 			Session: locks.Session(i + 1), Since: now.Add(-time.Duration(i) * time.Second),
-			Origin: locks.Origin{Owner: fmt.Sprintf("w-%03d", i), Remote: fmt.Sprintf("10.0.0.%d:1", i%250)},
-		}})
+			Origin: locks.Origin{Owner: fmt.Sprintf("w-%03d", i), Remote: fmt.Sprintf("10.0.0.%d:1", i%250)}})
 	}
 	p := newClientsPage(url.Values{}, slices.Clone(clients), now)
 	if p.Total != "700" || p.Shown != "500" || len(p.Rows) != 500 || p.Rows[0].Owner != "w-699" {

@@ -40,8 +40,8 @@ func TestOnCallPagesRespectPrefixes(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, func(c *web.Config) {
 		c.Auth = auth.NewGuard([]auth.Token{
-			{Name: "some", Hash: auth.HashOf([]byte("some")), Rights: auth.Rights{Scope: auth.Read, Prefixes: []string{"mine/"}}},
-			{Name: "all", Hash: auth.HashOf([]byte("all")), Rights: auth.Rights{Scope: auth.Operate}},
+			{Name: "some", Hash: auth.HashOf([]byte("some")), Scope: auth.Read, Prefixes: []string{"mine/"}},
+			{Name: "all", Hash: auth.HashOf([]byte("all")), Scope: auth.Operate},
 		})
 	})
 	s.createDeadlock("worker-1", "worker-2", "secret/")
@@ -101,8 +101,8 @@ func TestUnknownOwner(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, func(c *web.Config) {
 		c.Auth = auth.NewGuard([]auth.Token{
-			{Name: "some", Hash: auth.HashOf([]byte("some")), Rights: auth.Rights{Scope: auth.Read, Prefixes: []string{"mine/"}}},
-			{Name: "all", Hash: auth.HashOf([]byte("all")), Rights: auth.Rights{Scope: auth.Read}},
+			{Name: "some", Hash: auth.HashOf([]byte("some")), Scope: auth.Read, Prefixes: []string{"mine/"}},
+			{Name: "all", Hash: auth.HashOf([]byte("all")), Scope: auth.Read},
 		})
 	})
 	for _, r := range [][2]string{

@@ -60,15 +60,16 @@ func (r slotRun) tooltip() string {
 	if !r.isTaken() {
 		return r.label() + ": " + string(r.State)
 	}
-	text := r.label() + ": "
+	var text strings.Builder
+	text.WriteString(r.label() + ": ")
 	for _, segment := range splitInvisible(orDefault(r.Owner, "(no label)")) {
 		if segment.IsSpaces {
-			text += segment.spaceMarks()
+			text.WriteString(segment.spaceMarks())
 		} else {
-			text += segment.Text
+			text.WriteString(segment.Text)
 		}
 	}
-	return text
+	return text.String()
 }
 
 // newSlotMap returns nil if no holder has a slot number.

@@ -391,8 +391,8 @@ func TestWebSocketDocsAreComplete(t *testing.T) {
 		}
 	}
 	for _, body := range []any{statsPush{}, eventPush{}, lostPush{}, contendedPush{}, positionPush{}, movedPush{}, gapPush{}} {
-		for i := range reflect.TypeOf(body).NumField() {
-			name, _, _ := strings.Cut(reflect.TypeOf(body).Field(i).Tag.Get("json"), ",")
+		for field := range reflect.TypeOf(body).Fields() {
+			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 			if !regexp.MustCompile("[`\"]" + name + "[`\"]").Match(page) {
 				t.Errorf("%T: %q is missing", body, name)
 			}

@@ -99,11 +99,12 @@ func (r request) frames() string {
 			text.WriteString(frame("put " + encode(name) + " " + encode(content[start:min(start+chunkBytes, len(content))])))
 		}
 	}
-	command := "run"
+	var command strings.Builder
+	command.WriteString("run")
 	for _, arg := range r.args {
-		command += " " + encode(arg)
+		command.WriteString(" " + encode(arg))
 	}
-	return text.String() + frame(command)
+	return text.String() + frame(command.String())
 }
 
 func (s *session) run(r request) (reply, error) {

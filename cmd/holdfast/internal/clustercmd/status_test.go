@@ -39,7 +39,7 @@ func TestStatusOutput(t *testing.T) {
 func TestRaftStatus(t *testing.T) {
 	s := ClusterStatus{
 		Raft:  &membership.Raft{Term: 7, Voters: 2, Reachable: 1, Members: []membership.Member{{Name: "n1", Voter: true}, {Name: "n2"}, {Name: "n3", Voter: true}}},
-		Nodes: []NodeStatus{{Peer: membership.Peer{Name: "n1"}}, {Peer: membership.Peer{Name: "n2"}}},
+		Nodes: []NodeStatus{{Name: "n1"}, {Name: "n2"}},
 	}
 	if got := describeRaft(s.Raft); got != "Raft mode, term 7: 1 of 2 voters reachable, quorum 2; members: n1, n2 (learner), n3" {
 		t.Error(got)

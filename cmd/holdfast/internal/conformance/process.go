@@ -146,8 +146,7 @@ func (p *driverProcess) stop(kill context.CancelFunc) error {
 	if late := !timer.Stop(); late {
 		return fmt.Errorf("it had not ended %v after the end of its input", driverExitTimeout)
 	}
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		return fmt.Errorf("it ended with %v", exit)
 	}
 	return err

@@ -109,8 +109,7 @@ func simplifyError(err error) error {
 	if proxyErr, ok := errors.AsType[*proxyError](err); ok {
 		return dialError{proxyErr}
 	}
-	var inner *url.Error
-	if errors.As(err, &inner) {
+	if inner, ok := errors.AsType[*url.Error](err); ok {
 		err = inner.Err
 	}
 	if errors.Is(err, context.DeadlineExceeded) {

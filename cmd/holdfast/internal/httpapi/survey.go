@@ -77,8 +77,7 @@ func (c *Client) SurveyWithin(ctx context.Context, timeout time.Duration) (*Surv
 	if len(s.views) == 0 {
 		noActive := &NoActiveError{}
 		for _, base := range c.basesInOrder() {
-			var refused *Problem
-			if errors.As(failed[base], &refused) {
+			if refused, ok := errors.AsType[*Problem](failed[base]); ok {
 				return nil, refused
 			}
 			noActive.Errs = append(noActive.Errs, failed[base])

@@ -61,7 +61,7 @@ func TestScriptRefusals(t *testing.T) {
 	} {
 		wantScriptError(t, s, source, resp.CodeRefused, want)
 	}
-	for _, name := range strings.Fields("_G os io debug package coroutine require load loadstring loadfile dofile print pcall setfenv getfenv setmetatable getmetatable rawset newproxy collectgarbage") {
+	for name := range strings.FieldsSeq("_G os io debug package coroutine require load loadstring loadfile dofile print pcall setfenv getfenv setmetatable getmetatable rawset newproxy collectgarbage") {
 		wantScriptError(t, s, "return type("+name+")", resp.CodeRefused, "is not available")
 	}
 }

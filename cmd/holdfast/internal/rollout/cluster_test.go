@@ -12,7 +12,7 @@ func tokenLine(name string, digit int) string {
 
 func configOf(name, names string) Config {
 	var peers []string
-	for _, peer := range strings.Fields(names) {
+	for peer := range strings.FieldsSeq(names) {
 		peers = append(peers, peer+"=https://"+peer+".example:7621")
 	}
 	c, err := NewConfig(map[string]string{
@@ -34,7 +34,7 @@ type cluster struct{ State }
 func newCluster(names string) *cluster {
 	c := &cluster{State{Folder: Folder{Revisions: []string{"2027-01-01T00:00:00Z A"}, Formed: true}, Machines: map[string]Machine{}, View: &View{}}}
 	c.View.Version.InForce = 4
-	for _, name := range strings.Fields(names) {
+	for name := range strings.FieldsSeq(names) {
 		c.Machines[name] = Machine{Config: configOf(name, names), Revision: c.Folder.Revisions[0], HasLog: true, Running: true, Enabled: true, Installed: 4}
 		c.View.Nodes = append(c.View.Nodes, NodeView{Name: name, Role: "standby", Version: "v0.3.0", Alive: true, Answers: true, Synced: true})
 		c.View.Raft.Members = append(c.View.Raft.Members, Member{name, true, true})
@@ -47,7 +47,7 @@ func newCluster(names string) *cluster {
 // list gives the folder these nodes. New ones have blank machines.
 func (c *cluster) list(names string) {
 	c.Folder.Nodes = nil
-	for _, name := range strings.Fields(names) {
+	for name := range strings.FieldsSeq(names) {
 		c.Folder.Nodes = append(c.Folder.Nodes, configOf(name, names))
 		if _, found := c.Machines[name]; !found {
 			c.Machines[name] = blankMachine()

@@ -43,7 +43,7 @@ func superviseLeftovers(t *testing.T, steps string, configure func(*runner)) (ac
 		if err := f.acquire(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
-		job := &leftoverJob{fakeJob: fakeJob{exited: make(chan child.Status), gone: make(chan struct{})}, began: time.Now()}
+		job := &leftoverJob{exited: make(chan child.Status), gone: make(chan struct{}), began: time.Now()}
 		signals := make(chan os.Signal)
 		f.process, f.signals = job, signals
 		f.contentionNotices = make(chan string)

@@ -25,9 +25,9 @@ func newTestTopSample() *topSample {
 		takenAt: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC),
 		node:    httpapi.Node{Name: "n2", Role: "active", Held: 1234, Waiters: 31, Sessions: 87},
 		status: &clustercmd.ClusterStatus{Health: "Degraded: n1 was shut down.", Nodes: []clustercmd.NodeStatus{
-			{Peer: membership.Peer{Name: "n1"}},
-			{Peer: membership.Peer{Name: "n2", Alive: true, Role: "active"}},
-			{Peer: membership.Peer{Name: "n3", Alive: true, Role: "standby"}},
+			{Name: "n1"},
+			{Name: "n2", Alive: true, Role: "active"},
+			{Name: "n3", Alive: true, Role: "standby"},
 		}},
 		totalKeys: 1240, rates: &topRates{granted: 4982.4, released: 4980, notGranted: 3.5, lost: 0.25}, grantRates: []float64{0, 1000, 2500, 4982},
 	}

@@ -140,7 +140,7 @@ func (c *recordingClient) useSemaphore(ctx context.Context) {
 // sendToSemaphore repeats a request until it gets a response, and records the attempts as one step.
 func (c *recordingClient) sendToSemaphore(ctx context.Context, r lockRequest) lockResult {
 	first, inDoubt := c.load.now(), false
-	step := semaphoreStep{permit: permit{token: r.Token, limit: int(r.Slots), value: r.Value}, resize: r.Resize}
+	step := semaphoreStep{token: r.Token, limit: int(r.Slots), value: r.Value, resize: r.Resize}
 	for ; ctx.Err() == nil; sleepCtx(ctx, 4*redialDelay) {
 		if c.node == nil && c.connect(ctx) != nil {
 			continue
@@ -149,7 +149,7 @@ func (c *recordingClient) sendToSemaphore(ctx context.Context, r lockRequest) lo
 		got, err := c.sendOnce(ctx, r)
 		if err != nil {
 			if inDoubt = true; r.Op == "acquire" {
-				c.load.recordSemaphore(r.Key, semaphoreStep{status: "lost", permit: permit{limit: step.limit}}, sent, sent)
+				c.load.recordSemaphore(r.Key, semaphoreStep{status: "lost", limit: step.limit}, sent, sent)
 			}
 			c.disconnect()
 			continue
@@ -180,10 +180,10 @@ func TestSemaphoreModel(t *testing.T) {
 		return semaphoreStep{status: "granted", permit: permit{token, limit, slot, value}, resize: true}
 	}
 	refusal := func(status string, limit int, resize bool) semaphoreStep {
-		return semaphoreStep{status: status, permit: permit{limit: limit}, resize: resize}
+		return semaphoreStep{status: status, limit: limit, resize: resize}
 	}
 	read := func(listed ...permit) semaphoreStep { return semaphoreStep{status: "holders", listed: listed} }
-	release, lost := semaphoreStep{status: "released", permit: permit{token: 1}}, refusal("lost", 2, true)
+	release, lost := semaphoreStep{status: "released", token: 1}, refusal("lost", 2, true)
 	for want, histories := range map[porcupine.CheckResult]map[string][]semaphoreStep{
 		porcupine.Ok: {
 			"growing":       {grant(1, 2, 1, "a"), grant(2, 4, 2, ""), refusal("not-granted", 4, true), refusal("mode-mismatch", 4, false), release, grant(3, 4, 1, ""), grant(4, 4, 3, "")},
