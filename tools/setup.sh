@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Installs what the tests need beyond Go and make, where it is missing: as root, with apt. Where it cannot, it says
+# Installs what the tests need beyond make and the toolchains, where it is missing: as root, with apt. Where it cannot, it says
 # what is missing and goes on: the tests that need it skip themselves, and the report lists them.
-# The pinned runtimes of the clients, mypy and ESLint need no root, but micromamba: see tools/runtimes.sh.
+# The pinned runtimes of the clients and their linters need no root, but micromamba: see tools/runtimes.sh.
 # With TEST_GATE=1 it installs only what the gate needs.
 set -euo pipefail
 
@@ -18,13 +18,8 @@ needed=( # command:package
     nginx:nginx # examples/proxy
     tinyproxy:tinyproxy-bin # the CLI is tested through it
     redis-server:redis-server # make compare, Celery's broker, and the Redis proxy is compared with it
-    javac:default-jdk-headless # the Java client, and the Java libraries that are tested with the Redis proxy
-    mvn:maven # builds the client and fetches the libraries
     psql:postgresql-client # the SQL of the fencing guide
     curl:curl # an example
-    python3:python3 # the Python client
-    node:nodejs # the JavaScript client
-    npm:npm # its package
     shellcheck:shellcheck
     systemd-analyze:systemd # checks the service, which is also tested under systemd
     ssh-agent:openssh-client # the deploy script of the CI guide
@@ -88,15 +83,12 @@ if [[ -n ${TEST_KERNEL_DIR:-} ]]; then
     extract_kernel "$TEST_KERNEL_DIR"
 fi
 
+"$(dirname "$0")/toolchains.sh"
 "$(dirname "$0")/runtimes.sh" install || echo "setup: a runtime could not be installed: what needs it is skipped" >&2
 
 missing=()
 if [[ ${TEST_GATE:-} != 1 ]]; then
     needed+=("${beyond_gate[@]}")
-    for module in pip setuptools wheel; do # the Python package
-        /usr/bin/python3 -c "import $module" 2>/dev/null || missing+=("python3-$module")
-    done
-    /usr/bin/python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv) # for redis-py: make compare, and the tests of the Redis proxy
     for pair in Illuminate/Cache:php-illuminate-cache Illuminate/Redis:php-illuminate-redis Predis:php-predis; do
         [[ -d /usr/share/php/${pair%%:*} ]] || missing+=("${pair#*:}")
     done

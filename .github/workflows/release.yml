@@ -27,16 +27,13 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache: false
       - name: Stop on a known vulnerability
         run: tools/vulnerabilities.sh
-      - run: sudo apt-get update -q && sudo apt-get install -qy python3-pip maven buildah
-      - uses: actions/setup-java@v5
-        with:
-          distribution: temurin
-          java-version: "17"
+      - run: sudo apt-get update -q && sudo apt-get install -qy buildah
+      - uses: ./.github/actions/toolchains
       - name: Build the packages and the Go modules
         env:
           PYPI_CLIENT: ${{ vars.PYPI_CLIENT }}
@@ -113,9 +110,12 @@ jobs:
         with:
           name: release
           path: bin
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - uses: actions/setup-node@v6
         with:
-          node-version: "24" # trusted publishing needs npm 11.5.1
+          node-version: "26"
           package-manager-cache: false
       - run: pipx install uv==0.13.8
       - name: Log in to the image's registry

@@ -22,13 +22,10 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache: false # root has its own caches
-      - uses: actions/setup-java@v5 # the oldest Java that the client supports
-        with:
-          distribution: temurin
-          java-version: "17"
+      - uses: ./.github/actions/toolchains
       - uses: mamba-org/setup-micromamba@v3 # tools/setup.sh installs the clients' runtimes with it
         with:
           micromamba-version: 2.9.0-0
