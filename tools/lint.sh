@@ -8,15 +8,27 @@ exempt=$(git ls-tree -r --name-only "$baseline")
 java_baseline=df294f4f
 exempt+=$'\n'$(git ls-tree -r --name-only "$java_baseline" | grep '\.java$')
 
+# runtime_with LINTER RUNTIME prints the directory of the pinned runtime that has the linter, and fails if it is not installed.
+runtime_with() {
+    tools/runtimes.sh list | sed -n "s/^$2 //p" | grep . && return
+    echo "lint: $1 is missing, so its files are not checked: tools/setup.sh installs it with micromamba, as part of $2" >&2
+    return 1
+}
+
+# Like a skipped test, a missing linter fails in CI.
+may_skip() { [[ -z ${NO_SKIP:-} ]]; }
+
+# lint_python FILE... runs the ruff of tools/runtimes/tools.txt.
+lint_python() {
+    local runtime
+    runtime=$(runtime_with ruff python) || { may_skip; return; }
+    "$runtime/bin/ruff" check --quiet --no-cache --config ruff.toml "$@"
+}
+
 # lint_javascript FILE... runs the ESLint of tools/runtimes/package.json on the Node.js that it is installed with.
 lint_javascript() {
     local runtime modules
-    runtime=$(tools/runtimes.sh list | sed -n 's/^node //p')
-    if [[ -z $runtime ]]; then
-        echo "lint: ESLint is missing, so JavaScript is not checked: tools/setup.sh installs it with micromamba, as part of node" >&2
-        [[ -z ${NO_SKIP:-} ]] # like a skipped test, it fails in CI
-        return
-    fi
+    runtime=$(runtime_with ESLint node) || { may_skip; return; }
     modules=$runtime/tools/node_modules
     NODE_PATH=$modules "$runtime/bin/node" "$modules/.bin/eslint" --max-warnings 0 "$@"
 }
@@ -51,7 +63,7 @@ while IFS= read -r file; do
 done < <(git ls-files --cached --others --exclude-standard | grep -vxF "$exempt")
 
 status=0
-if ((${#python[@]})); then flake8 "${python[@]}" || status=1; fi
+if ((${#python[@]})); then lint_python "${python[@]}" || status=1; fi
 if ((${#shell[@]})); then shellcheck --external-sources "${shell[@]}" || status=1; fi
 if ((${#javascript[@]})); then lint_javascript "${javascript[@]}" || status=1; fi
 if ((${#java[@]})); then lint_java "${java[@]}" || status=1; fi
