@@ -6,7 +6,6 @@
 #   REPOSITORY=HOST/OWNER/NAME   also tag the Go modules (tools/gomodules.sh), and link the packages to it
 #   SYSTEMS="linux/amd64 …"      build only these
 #   SBOM=0                       leave out the bills of materials, whose tool takes minutes to compile
-#   PYTHON=PATH                  a Python with pip, instead of the system's
 set -euo pipefail
 cd "$(dirname "$0")/.."
 umask 022
@@ -19,7 +18,11 @@ if [[ $version != "v$(<VERSION)" && (-n ${REPOSITORY:-} || $version =~ ^v?[0-9.]
     exit 2
 fi
 systems=${SYSTEMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64}
-build_packages=("${PYTHON:-/usr/bin/python3}" -B tools/packages/build.py)
+if ! python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))'; then
+    echo "release: python3 must be Python 3.15 or later" >&2
+    exit 2
+fi
+build_packages=(python3 -B tools/packages/build.py)
 "${build_packages[@]}" --check
 
 out=$PWD/bin/release

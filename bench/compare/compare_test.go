@@ -19,7 +19,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestCompare(t *testing.T) {
-	harness.Need(t, "redis-server", "/usr/bin/python3", "node", "npm")
+	harness.Need(t, "redis-server", "python3", "node", "npm")
 	dir := t.TempDir()
 	o := options{holdfastdPath: harness.Holdfastd.Path(), repoRoot: "../..", baselinePath: harness.Holdfastd.Path(), svgPath: dir + "/chart.svg", rounds: 1, duration: 20 * time.Millisecond, heldKeys: 3001}
 	var table strings.Builder

@@ -4,8 +4,6 @@
     build.py OUT OS/ARCH=DIR...     writes to OUT/release and OUT/publish
 """
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import os

@@ -1,7 +1,5 @@
 """Signs artifacts, and uploads them with the Publisher API of Maven Central's portal."""
 
-from __future__ import annotations
-
 import base64
 import json
 import secrets

@@ -3,8 +3,6 @@
     check_wheels.py WHEEL...
 """
 
-from __future__ import annotations
-
 import sys
 import zipfile
 from pathlib import Path

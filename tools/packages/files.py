@@ -1,7 +1,5 @@
 """Writes files and archives. The same content gives the same archive."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import re

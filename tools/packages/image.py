@@ -1,7 +1,5 @@
 """The container image for each Linux platform, and the Helm chart."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

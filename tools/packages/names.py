@@ -1,7 +1,5 @@
 """The public names, which only the repository's owner can choose. docs/internals/releasing.md describes them."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

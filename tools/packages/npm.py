@@ -3,8 +3,6 @@
 The commands are the programs themselves. A launcher in Node would lose signals, and leave the job of `holdfast run` running.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path
@@ -22,7 +20,7 @@ npm install --save-dev {scope}/holdfastd   # the server and the CLI, for develop
 The alias lets you import it as `holdfast`, as all samples do. With Yarn 4, append `@latest` to it.
 
 The commands `holdfastd` and `holdfast` come from a package such as `{scope}/holdfastd-linux-x64`. To get them with pnpm or
-`npm install -g`, name that package too. With npm 10 or older, run `npm rebuild` after each install. Tests need neither step,
+`npm install -g`, name that package too. Tests do not need that,
 except with Yarn's Plug'n'Play, which finds the server only if you name that package."""
 
 
@@ -68,5 +66,6 @@ def _platform(release: Release, platform: Platform, server: str, out: Path) -> s
 def _pack(release: Release, name: str, fields: dict[str, object], files: dict[str, bytes], out: Path) -> None:
     scope, _, stem = name.rpartition("/")
     common = {"name": name, "version": VERSION, "description": SUMMARY, "license": "Apache-2.0", "private": not scope}
+    common["engines"] = json.loads((ROOT / "package.json").read_bytes())["engines"]
     content = {"package.json": _manifest(release, common | fields), "README.md": release.server_readme().encode(), **files}
     write_tree(out, {f"{stem}-{VERSION}.tgz": make_tgz("package", content)})

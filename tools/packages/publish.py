@@ -4,8 +4,6 @@
 docs/internals/releasing.md lists the variables.
 """
 
-from __future__ import annotations
-
 import base64
 import gzip
 import hashlib

@@ -1,7 +1,5 @@
 """What a release is made from, and where it goes."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 import shutil

@@ -129,8 +129,8 @@ class WithoutNames(unittest.TestCase):
         for program, wheel, system, cpu in (
             (b"linux/amd64/holdfastd", "musllinux*x86_64", "linux", "x64"),
             (b"linux/arm64/holdfastd", "musllinux*aarch64", "linux", "arm64"),
-            (b"darwin/amd64/holdfastd", "macosx*x86_64", "darwin", "x64"),
-            (b"darwin/arm64/holdfastd", "macosx*arm64", "darwin", "arm64"),
+            (b"darwin/amd64/holdfastd", "macosx_13_0_x86_64", "darwin", "x64"),
+            (b"darwin/arm64/holdfastd", "macosx_13_0_arm64", "darwin", "arm64"),
             (b"windows/amd64/holdfastd.exe", "win_amd64", "win32", "x64"),
         ):
             self.assertLess({program, b"notices"}, set(self.package(f"release/*{wheel}.whl").values()))
@@ -138,6 +138,13 @@ class WithoutNames(unittest.TestCase):
             manifest = json.loads(files["package.json"])
             self.assertEqual((files[manifest["bin"]["holdfastd"]], files["THIRD-PARTY-NOTICES"]), (program, b"notices"))
             self.assertEqual((manifest["os"], manifest["cpu"], manifest["private"]), ([system], [cpu], True))
+
+    def test_each_package_requires_the_runtime_of_the_client(self) -> None:
+        for path in self.out.glob("**/*.whl"):
+            (metadata,) = (content for name, content in unpack(path).items() if name.endswith("METADATA"))
+            self.assertIn(b"\nRequires-Python: >=3.15\n", metadata, path)
+        for path in [*self.out.glob("release/holdfast*.tgz"), *self.out.glob("publish/npm/*/*.tgz")]:
+            self.assertEqual(json.loads(unpack(path)["package.json"])["engines"], {"node": ">=26"}, path)
 
     def test_the_pinned_backend_builds_the_client(self):
         files = b"".join(self.package("release/holdfast-*.whl").values()).decode()

@@ -18,9 +18,6 @@ import (
 // pinsDir has a directory for each Set.
 const pinsDir = "internal/test/e2e/redislocks/testdata"
 
-// python is Debian's, to which tools/setup.sh adds the venv module.
-const python = "/usr/bin/python3"
-
 // Set is the libraries of one language.
 type Set struct {
 	name string
@@ -31,8 +28,8 @@ type Set struct {
 
 var (
 	// Python installs a virtualenv in venv.
-	Python = Set{"python", []string{python},
-		python + " -m venv venv && venv/bin/python -m pip install -q --no-deps --only-binary :all: -r requirements.txt && venv/bin/python -m pip check"}
+	Python = Set{"python", []string{"python3"},
+		"python3 -m venv venv && venv/bin/python -m pip install -q --no-deps --only-binary :all: -r requirements.txt && venv/bin/python -m pip check"}
 	// Node installs node_modules.
 	Node = Set{"node", []string{"node", "npm"},
 		"npm ci --ignore-scripts --no-audit --no-fund"}

@@ -45,7 +45,7 @@ kit_python() {
 
 kit_javascript() {
     export npm_config_offline=true npm_config_audit=false npm_config_cache=$PWD/cache npm_config_ignore_scripts=true
-    local server oldest
+    local server
     server=holdfastd-linux-$(node -p process.arch)
     javascript_project
     cp "$release"/*.tgz .
@@ -57,12 +57,9 @@ kit_javascript() {
     npm uninstall "$server"
     fails_with "$server-VERSION.tgz" javascript_test
 
-    oldest=$("$REPO/tools/runtimes.sh" list | sed -n 's/^node-oldest //p')
-    PATH=${oldest:?}/bin:$PATH # with npm 10
     documented 'npm install --save-optional'
     npm ci
     javascript_test
-    npm rebuild
     node_modules/.bin/holdfast version
 }
 

@@ -11,9 +11,9 @@ tools=${TEST_REGISTRIES_DIR:?run it with make test-release} version=${VERSION#v}
 source "$(dirname "$0")/readme.sh"
 
 step_tools() {
-    [[ -x $tools/bin/pip ]] || /usr/bin/python3 -m venv "$tools"
-    "$tools/bin/pip" install -q "$(grep -o 'uv==[0-9.]*' "$REPO/.github/workflows/release.yml")" twine==7.0.0 'pypiserver[passlib]==2.4.2'
-    npm install --prefix "$tools" --ignore-scripts --no-audit --no-fund verdaccio@6.8.0 pnpm@10.34.9
+    [[ -x $tools/bin/pip && $("$tools/bin/python" -V) == "$(python3 -V)" ]] || python3 -m venv --clear "$tools"
+    "$tools/bin/pip" install -q "$(grep -o 'uv==[0-9.]*' "$REPO/.github/workflows/release.yml")" twine==7.0.0 'pypiserver[passlib]==2.4.3'
+    npm install --prefix "$tools" --ignore-scripts --no-audit --no-fund verdaccio@6.10.4 pnpm@12.31.0
 }
 
 await_port() {
@@ -58,7 +58,7 @@ publish_twice() {
 
 from_pypi() (
     mkdir python && cd python
-    export PIP_INDEX_URL=$PYPI_INDEX_URL UV_DEFAULT_INDEX=$PYPI_INDEX_URL UV_PYTHON=/usr/bin/python3
+    export PIP_INDEX_URL=$PYPI_INDEX_URL UV_DEFAULT_INDEX=$PYPI_INDEX_URL UV_PYTHON=python3
     python_project
     pip install "$PYPI_CLIENT"
     fails_with "Install $PYPI_SERVER with pip" python_test
@@ -88,7 +88,6 @@ from_npm() (
     bare node -e 'require("./node_modules/holdfast/testing.cjs").startServer()'
     if [[ $1 == npm ]]; then
         [[ $(grep -c "node_modules/$NPM_SCOPE/holdfastd-" package-lock.json) == 5 ]]
-        if [[ $(npm --version) =~ ^(9|10)\. ]]; then npm rebuild; fi
     else
         pnpm add --save-optional "$NPM_SCOPE/holdfastd-linux-$(node -p process.arch)"
     fi

@@ -78,14 +78,17 @@ install_go() {
 }
 
 install_python() {
+    local pinned version=${VERSION#v}
     serve_archive
+    # There is no network, so the build from git takes its backend from the pinned runtime.
+    pinned=$("$REPO/tools/runtimes.sh" list | sed -n 's/^python //p')
+    mkdir backend
+    ln -s "${pinned:?run tools/setup.sh}"/lib/python3.??/site-packages/{setuptools*,_distutils_hack} backend/
     for source in "$release"/holdfast-*.whl "git+file://$REPO#subdirectory=clients/python"; do
-        rm -rf site
-        /usr/bin/python3 -m pip install --no-index --no-build-isolation --no-cache-dir --target site "$source"
-        cmp "$REPO/LICENSE" "$(find site -name LICENSE)"
-        version=${VERSION#v}
-        test -d "site/holdfast-${version/-rc./rc}.dist-info"
-        PYTHONPATH=site python3 -c $'import holdfast\nwith holdfast.Client(["localhost"]).lock("job") as lock: assert lock.token'
+        python3 -m venv --clear venv
+        PYTHONPATH=$PWD/backend venv/bin/pip install --no-index --no-build-isolation --check-build-dependencies --no-cache-dir "$source"
+        cmp "$REPO/LICENSE" venv/lib/*/site-packages/"holdfast-${version/-rc./rc}.dist-info/licenses/LICENSE"
+        venv/bin/python -I -c $'import holdfast\nwith holdfast.Client(["localhost"]).lock("job") as lock: assert lock.token'
     done
 }
 
