@@ -22,9 +22,6 @@ from ._waiting import now
 
 T = TypeVar("T")
 
-# On Windows, Ctrl-C does not interrupt the wait for a lock, so the main thread waits only this long at a time.
-INTERRUPT_POLL = 0.1
-
 
 class Cancelled(Exception):
     """A job has ended without an outcome."""
@@ -95,9 +92,6 @@ class Job(Generic[T]):
             self._pending.release()
 
     def wait(self, timeout: float = -1) -> None:
-        if sys.platform == "win32" and timeout < 0 and threading.current_thread() is threading.main_thread():
-            while not self._finished:
-                self._pending.acquire(timeout=INTERRUPT_POLL)
         if not self._finished:
             self._pending.acquire(timeout=timeout)
 
