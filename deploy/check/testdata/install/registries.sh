@@ -11,8 +11,8 @@ tools=${TEST_REGISTRIES_DIR:?run it with make test-release} version=${VERSION#v}
 source "$(dirname "$0")/readme.sh"
 
 step_tools() {
-    [[ -x $tools/bin/pip && $("$tools/bin/python" -V) == "$(python3 -V)" ]] || python3 -m venv --clear "$tools"
-    "$tools/bin/pip" install -q "$(grep -o 'uv==[0-9.]*' "$REPO/.github/workflows/release.yml")" twine==7.0.0 'pypiserver[passlib]==2.4.3'
+    [[ -x $tools/venv/bin/pip && $("$tools/venv/bin/python" -V) == "$(python3 -V)" ]] || python3 -m venv --clear "$tools/venv"
+    "$tools/venv/bin/pip" install -q "$(grep -o 'uv==[0-9.]*' "$REPO/.github/workflows/release.yml")" twine==7.0.0 'pypiserver[passlib]==2.4.3'
     npm install --prefix "$tools" --ignore-scripts --no-audit --no-fund verdaccio@6.10.4 pnpm@12.31.0
 }
 
@@ -79,7 +79,7 @@ from_pypi() (
 from_npm() (
     mkdir "$1" && cd "$1"
     export npm_config_registry=$NPM_URL npm_config_audit=false npm_config_ignore_scripts=true npm_config_update_notifier=false
-    if [[ $1 == pnpm ]]; then export npm_config_hoist=false; fi
+    export pnpm_config_registry=$NPM_URL pnpm_config_hoist=false pnpm_config_ignore_scripts=true pnpm_config_update_notifier=false
     javascript_project
     "$1" add "holdfast@npm:$NPM_SCOPE/holdfast"
     fails_with "Install $NPM_SCOPE/holdfastd and its optional dependency $NPM_SCOPE/holdfastd-linux-" javascript_test
@@ -111,7 +111,7 @@ from_image() {
 
 step_rehearse() {
     ip link set lo up
-    PATH=$PATH:$tools/bin:$tools/node_modules/.bin:$(dirname "$("$REPO/tools/helm.sh")")
+    PATH=$PATH:$tools/venv/bin:$tools/node_modules/.bin:$(dirname "$("$REPO/tools/helm.sh")")
     export HOME=$PWD PIP_CONFIG_FILE=/dev/null
     export PYPI_URL=http://127.0.0.1:8080 PYPI_INDEX_URL=http://127.0.0.1:8080/simple PYPI_TOKEN=pypi-rehearsal
     export NPM_URL=http://127.0.0.1:4873 CHART_URL=oci://127.0.0.1:5000/owner/charts MAVEN_URL=file://$PWD/maven MAVEN_PASSPHRASE='two words'
