@@ -72,7 +72,7 @@ public final class Compare {
             medians.add(median);
             cells.add(String.format(Locale.ROOT, "%,.0f (%,.0f-%,.0f)", median, sorted[0], sorted[sorted.length - 1]));
         }
-        medians.stream().skip(1).forEach(other -> cells.add(String.format(Locale.ROOT, "%.2f", medians.get(0) / other)));
+        medians.stream().skip(1).forEach(other -> cells.add(String.format(Locale.ROOT, "%.2f", medians.getFirst() / other)));
         System.out.println("| " + String.join(" | ", cells) + " |");
     }
 
@@ -135,7 +135,7 @@ public final class Compare {
                 new Socket(InetAddress.getLoopbackAddress(), port).close();
                 TimeUnit.SECONDS.sleep(1); // ZooKeeper listens before it has finished starting
                 return;
-            } catch (IOException ignored) {
+            } catch (IOException _) {
                 // It does not listen yet.
             }
         }

@@ -10,7 +10,7 @@ mvn -B -q -f bench/java/pom.xml dependency:copy-dependencies -DexcludeGroupIds=c
 
 # build NAME CLASS_PATH SOURCE... writes $out/NAME.jar.
 build() {
-    javac -proc:none -XDstringConcat=inline -cp "$2" -d "$out/$1" "${@:3}"
+    javac --release 25 -proc:none -XDstringConcat=inline -cp "$2" -d "$out/$1" "${@:3}"
     jar --create --file "$out/$1.jar" -C "$out/$1" .
 }
 

@@ -25,10 +25,11 @@
   </modules>
 
   <properties>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <!-- A fixed time for the entries of each jar makes the build reproducible. -->
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
+    <junit.version>6.1.3</junit.version>
     <!-- The Automatic-Module-Name of the jar. Each adapter sets its own. -->
     <module.name>holdfast</module.name>
   </properties>
@@ -60,7 +61,7 @@
     <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>
-      <version>6.1.3</version>
+      <version>${junit.version}</version>
       <scope>test</scope>
     </dependency>
   </dependencies>
@@ -109,7 +110,7 @@
         </plugin>
         <plugin>
           <artifactId>maven-surefire-plugin</artifactId>
-          <version>3.6.1</version>
+          <version>3.7.0</version>
           <configuration>
             <useModulePath>false</useModulePath>
           </configuration>
@@ -138,23 +139,29 @@
         </plugin>
       </plugins>
     </pluginManagement>
+    <plugins>
+      <plugin>
+        <artifactId>maven-enforcer-plugin</artifactId>
+        <version>3.8.0</version>
+        <executions>
+          <execution>
+            <goals>
+              <goal>enforce</goal>
+            </goals>
+            <configuration>
+              <rules>
+                <requireMavenVersion>
+                  <version>3.10</version>
+                </requireMavenVersion>
+              </rules>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+    </plugins>
   </build>
 
   <profiles>
-    <!-- Virtual threads need Java 21. -Djvm=PATH runs the tests on another Java, which must have them. -->
-    <profile>
-      <id>no-virtual-threads</id>
-      <activation>
-        <jdk>[17,21)</jdk>
-        <property>
-          <name>!jvm</name>
-        </property>
-      </activation>
-      <properties>
-        <excludedGroups>virtual-threads</excludedGroups>
-      </properties>
-    </profile>
-
     <!-- For the tests that start a TestServer. -->
     <profile>
       <id>server-of-this-checkout</id>
@@ -184,7 +191,7 @@
         <plugins>
           <plugin>
             <artifactId>maven-source-plugin</artifactId>
-            <version>3.4.0</version>
+            <version>3.5.0</version>
             <executions>
               <execution>
                 <goals>
@@ -216,10 +223,7 @@
       </build>
     </profile>
 
-    <!--
-      tools/lint.sh uses this profile. Later releases of Checkstyle and Error Prone need Java 21.
-      .mvn/jvm.config opens the compiler's internals to Error Prone.
-    -->
+    <!-- tools/lint.sh uses this profile. .mvn/jvm.config opens the compiler's internals to Error Prone. -->
     <profile>
       <id>lint</id>
       <properties>
@@ -245,7 +249,7 @@
               <dependency>
                 <groupId>com.puppycrawl.tools</groupId>
                 <artifactId>checkstyle</artifactId>
-                <version>12.3.1</version>
+                <version>14.6.0</version>
               </dependency>
             </dependencies>
           </plugin>
@@ -268,7 +272,7 @@
                     <path>
                       <groupId>com.google.errorprone</groupId>
                       <artifactId>error_prone_core</artifactId>
-                      <version>2.42.0</version>
+                      <version>2.54.0</version>
                     </path>
                     <path>
                       <groupId>com.uber.nullaway</groupId>

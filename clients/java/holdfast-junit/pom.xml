@@ -25,24 +25,24 @@
       <artifactId>holdfast</artifactId>
       <type>test-jar</type>
     </dependency>
-    <!-- This replaces the parent's JUnit 6, with which examples/service/java tests the extension. -->
+    <!-- The same jar serves JUnit 5, with which TestJavaRelease runs examples/service/java too. -->
     <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>
-      <version>5.12.2</version>
+      <version>${junit.version}</version>
       <scope>provided</scope>
     </dependency>
     <!-- Only for HoldfastTestConfiguration, which the starter's module tests. -->
     <dependency>
       <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-autoconfigure</artifactId>
-      <version>3.5.16</version>
+      <version>4.2.1</version>
       <scope>provided</scope>
     </dependency>
     <dependency>
       <groupId>org.mockito</groupId>
       <artifactId>mockito-core</artifactId>
-      <version>5.24.0</version>
+      <version>5.25.0</version>
       <scope>test</scope>
     </dependency>
   </dependencies>

@@ -8,7 +8,7 @@
   </parent>
   <artifactId>holdfast-shedlock</artifactId>
   <name>Holdfast for ShedLock</name>
-  <description>A lock provider for ShedLock 5, 6 and 7.</description>
+  <description>A lock provider for ShedLock 7.</description>
 
   <properties>
     <module.name>holdfast.shedlock</module.name>
@@ -23,7 +23,7 @@
     <dependency>
       <groupId>net.javacrumbs.shedlock</groupId>
       <artifactId>shedlock-core</artifactId>
-      <version>6.6.1</version>
+      <version>7.12.0</version>
       <scope>provided</scope>
     </dependency>
     <dependency>
@@ -40,69 +40,4 @@
       <scope>test</scope>
     </dependency>
   </dependencies>
-
-  <build>
-    <plugins>
-      <plugin>
-        <artifactId>maven-surefire-plugin</artifactId>
-        <!-- One jar serves several versions of the framework, so the same compiled classes are tested with each. -->
-        <executions>
-          <execution>
-            <id>shedlock-5</id>
-            <goals>
-              <goal>test</goal>
-            </goals>
-            <configuration>
-              <includes>
-                <include>**/CompatibilityTest.java</include>
-              </includes>
-              <reportNameSuffix>shedlock-5</reportNameSuffix>
-              <systemPropertyVariables>
-                <shedlock.major>5</shedlock.major>
-              </systemPropertyVariables>
-              <classpathDependencyExcludes>
-                <exclude>net.javacrumbs.shedlock:shedlock-core</exclude>
-                <exclude>net.javacrumbs.shedlock:shedlock-test-support</exclude>
-                <exclude>org.slf4j:slf4j-api</exclude>
-              </classpathDependencyExcludes>
-              <additionalClasspathDependencies>
-                <dependency>
-                  <groupId>net.javacrumbs.shedlock</groupId>
-                  <artifactId>shedlock-core</artifactId>
-                  <version>5.16.0</version>
-                </dependency>
-              </additionalClasspathDependencies>
-            </configuration>
-          </execution>
-          <execution>
-            <id>shedlock-7</id>
-            <goals>
-              <goal>test</goal>
-            </goals>
-            <configuration>
-              <includes>
-                <include>**/CompatibilityTest.java</include>
-              </includes>
-              <reportNameSuffix>shedlock-7</reportNameSuffix>
-              <systemPropertyVariables>
-                <shedlock.major>7</shedlock.major>
-              </systemPropertyVariables>
-              <classpathDependencyExcludes>
-                <exclude>net.javacrumbs.shedlock:shedlock-core</exclude>
-                <exclude>net.javacrumbs.shedlock:shedlock-test-support</exclude>
-                <exclude>org.slf4j:slf4j-api</exclude>
-              </classpathDependencyExcludes>
-              <additionalClasspathDependencies>
-                <dependency>
-                  <groupId>net.javacrumbs.shedlock</groupId>
-                  <artifactId>shedlock-core</artifactId>
-                  <version>7.10.1</version>
-                </dependency>
-              </additionalClasspathDependencies>
-            </configuration>
-          </execution>
-        </executions>
-      </plugin>
-    </plugins>
-  </build>
 </project>

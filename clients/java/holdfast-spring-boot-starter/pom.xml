@@ -8,13 +8,11 @@
   </parent>
   <artifactId>holdfast-spring-boot-starter</artifactId>
   <name>Holdfast for Spring Boot</name>
-  <description>A starter for Spring Boot 3.5 and 4.</description>
+  <description>A starter for Spring Boot 4.</description>
 
   <properties>
     <module.name>holdfast.spring.boot.starter</module.name>
-    <boot3.version>3.5.16</boot3.version>
-    <boot4.version>4.2.0</boot4.version>
-    <h2.version>2.5.252</h2.version>
+    <boot.version>4.2.1</boot.version>
   </properties>
 
   <dependencies>
@@ -36,19 +34,19 @@
     <dependency>
       <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-starter</artifactId>
-      <version>${boot3.version}</version>
+      <version>${boot.version}</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-starter-actuator</artifactId>
-      <version>${boot3.version}</version>
+      <version>${boot.version}</version>
       <scope>provided</scope>
     </dependency>
     <!-- For spring-tx, and in the tests spring-jdbc. With a pool, every test's application would need a database. -->
     <dependency>
       <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-starter-jdbc</artifactId>
-      <version>${boot3.version}</version>
+      <version>${boot.version}</version>
       <scope>provided</scope>
       <exclusions>
         <exclusion>
@@ -57,42 +55,29 @@
         </exclusion>
       </exclusions>
     </dependency>
-    <!-- Boot 4 has the health API in this jar, under other package names. -->
-    <dependency>
-      <groupId>org.springframework.boot</groupId>
-      <artifactId>spring-boot-health</artifactId>
-      <version>${boot4.version}</version>
-      <scope>provided</scope>
-      <exclusions>
-        <exclusion>
-          <groupId>*</groupId>
-          <artifactId>*</artifactId>
-        </exclusion>
-      </exclusions>
-    </dependency>
     <!-- The compiler reads the annotations of Boot's health classes. -->
     <dependency>
       <groupId>com.fasterxml.jackson.core</groupId>
       <artifactId>jackson-annotations</artifactId>
-      <version>2.21</version>
+      <version>2.23</version>
       <scope>provided</scope>
     </dependency>
     <dependency>
       <groupId>jakarta.servlet</groupId>
       <artifactId>jakarta.servlet-api</artifactId>
-      <version>6.0.0</version>
+      <version>6.1.0</version>
       <scope>provided</scope>
     </dependency>
     <dependency>
       <groupId>net.javacrumbs.shedlock</groupId>
       <artifactId>shedlock-core</artifactId>
-      <version>6.6.1</version>
+      <version>7.12.0</version>
       <scope>provided</scope>
     </dependency>
     <dependency>
       <groupId>org.springframework.integration</groupId>
       <artifactId>spring-integration-core</artifactId>
-      <version>6.5.10</version>
+      <version>7.2.1</version>
       <scope>provided</scope>
     </dependency>
     <dependency>
@@ -111,7 +96,7 @@
     <dependency>
       <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-test</artifactId>
-      <version>${boot3.version}</version>
+      <version>${boot.version}</version>
       <scope>test</scope>
     </dependency>
     <dependency>
@@ -123,7 +108,7 @@
     <dependency>
       <groupId>org.junit.platform</groupId>
       <artifactId>junit-platform-launcher</artifactId>
-      <version>6.1.3</version>
+      <version>${junit.version}</version>
       <scope>test</scope>
     </dependency>
     <dependency>
@@ -145,156 +130,51 @@
             <path>
               <groupId>org.springframework.boot</groupId>
               <artifactId>spring-boot-configuration-processor</artifactId>
-              <version>${boot3.version}</version>
+              <version>${boot.version}</version>
             </path>
           </annotationProcessorPaths>
         </configuration>
       </plugin>
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
-        <!-- One jar serves several versions of the framework, so the same compiled classes are tested with each. -->
         <executions>
           <execution>
             <id>default-test</id>
             <configuration>
               <excludedGroups>web</excludedGroups>
               <classpathDependencyExcludes>
-                <exclude>org.springframework.boot:spring-boot-health</exclude>
                 <exclude>jakarta.servlet:*</exclude>
               </classpathDependencyExcludes>
-            </configuration>
-          </execution>
-          <execution>
-            <id>boot-4</id>
-            <goals>
-              <goal>test</goal>
-            </goals>
-            <configuration>
-              <reportNameSuffix>boot-4</reportNameSuffix>
-              <systemPropertyVariables>
-                <boot.major>4</boot.major>
-              </systemPropertyVariables>
-              <excludedGroups>web</excludedGroups>
-              <classpathDependencyExcludes>
-                <exclude>org.springframework*:*</exclude>
-                <exclude>io.projectreactor:*</exclude>
-                <exclude>io.micrometer:*</exclude>
-                <exclude>ch.qos.logback:*</exclude>
-                <exclude>org.slf4j:*</exclude>
-                <exclude>org.apache.logging.log4j:*</exclude>
-                <exclude>org.yaml:*</exclude>
-                <exclude>jakarta.annotation:*</exclude>
-                <exclude>jakarta.servlet:*</exclude>
-              </classpathDependencyExcludes>
-              <additionalClasspathDependencies>
-                <dependency>
-                  <groupId>org.springframework.boot</groupId>
-                  <artifactId>spring-boot-starter-actuator</artifactId>
-                  <version>${boot4.version}</version>
-                </dependency>
-                <dependency>
-                  <groupId>org.springframework.boot</groupId>
-                  <artifactId>spring-boot-test</artifactId>
-                  <version>${boot4.version}</version>
-                </dependency>
-                <dependency>
-                  <groupId>org.springframework.integration</groupId>
-                  <artifactId>spring-integration-core</artifactId>
-                  <version>7.2.0</version>
-                </dependency>
-                <dependency>
-                  <groupId>org.springframework.boot</groupId>
-                  <artifactId>spring-boot-jdbc</artifactId>
-                  <version>${boot4.version}</version>
-                </dependency>
-              </additionalClasspathDependencies>
             </configuration>
           </execution>
           <!-- These libraries would make every other test a web application with JPA, and hide that the starter needs neither. -->
           <execution>
-            <id>web-boot-3</id>
+            <id>web</id>
             <goals>
               <goal>test</goal>
             </goals>
             <configuration>
               <groups>web</groups>
-              <reportNameSuffix>boot-3</reportNameSuffix>
-              <systemPropertyVariables>
-                <boot.major>3</boot.major>
-              </systemPropertyVariables>
-              <classpathDependencyExcludes>
-                <exclude>org.springframework.boot:spring-boot-health</exclude>
-              </classpathDependencyExcludes>
               <additionalClasspathDependencies>
                 <dependency>
                   <groupId>org.springframework.boot</groupId>
                   <artifactId>spring-boot-starter-data-jpa</artifactId>
-                  <version>${boot3.version}</version>
+                  <version>${boot.version}</version>
                 </dependency>
                 <dependency>
                   <groupId>org.springframework.boot</groupId>
-                  <artifactId>spring-boot-starter-web</artifactId>
-                  <version>${boot3.version}</version>
-                </dependency>
-                <dependency>
-                  <groupId>org.springframework.boot</groupId>
-                  <artifactId>spring-boot-starter-test</artifactId>
-                  <version>${boot3.version}</version>
-                </dependency>
-                <dependency>
-                  <groupId>com.h2database</groupId>
-                  <artifactId>h2</artifactId>
-                  <version>${h2.version}</version>
-                </dependency>
-              </additionalClasspathDependencies>
-            </configuration>
-          </execution>
-          <execution>
-            <id>web-boot-4</id>
-            <goals>
-              <goal>test</goal>
-            </goals>
-            <configuration>
-              <groups>web</groups>
-              <reportNameSuffix>boot-4</reportNameSuffix>
-              <systemPropertyVariables>
-                <boot.major>4</boot.major>
-              </systemPropertyVariables>
-              <classpathDependencyExcludes>
-                <exclude>org.springframework*:*</exclude>
-                <exclude>io.projectreactor:*</exclude>
-                <exclude>io.micrometer:*</exclude>
-                <exclude>ch.qos.logback:*</exclude>
-                <exclude>org.slf4j:*</exclude>
-                <exclude>org.apache.logging.log4j:*</exclude>
-                <exclude>org.yaml:*</exclude>
-                <exclude>jakarta.annotation:*</exclude>
-              </classpathDependencyExcludes>
-              <additionalClasspathDependencies>
-                <dependency>
-                  <groupId>org.springframework.boot</groupId>
-                  <artifactId>spring-boot-starter-data-jpa</artifactId>
-                  <version>${boot4.version}</version>
-                </dependency>
-                <dependency>
-                  <groupId>org.springframework.boot</groupId>
-                  <artifactId>spring-boot-starter-web</artifactId>
-                  <version>${boot4.version}</version>
-                </dependency>
-                <dependency>
-                  <groupId>org.springframework.boot</groupId>
-                  <artifactId>spring-boot-starter-actuator</artifactId>
-                  <version>${boot4.version}</version>
+                  <artifactId>spring-boot-starter-webmvc</artifactId>
+                  <version>${boot.version}</version>
                 </dependency>
                 <dependency>
                   <groupId>org.springframework.boot</groupId>
                   <artifactId>spring-boot-starter-jdbc-test</artifactId>
-                  <version>${boot4.version}</version>
+                  <version>${boot.version}</version>
                 </dependency>
                 <dependency>
                   <groupId>com.h2database</groupId>
                   <artifactId>h2</artifactId>
-                  <version>${h2.version}</version>
+                  <version>2.6.260</version>
                 </dependency>
               </additionalClasspathDependencies>
             </configuration>

@@ -8,7 +8,7 @@
   </parent>
   <artifactId>holdfast-spring-integration</artifactId>
   <name>Holdfast for Spring Integration</name>
-  <description>A lock registry for Spring Integration 6.5 and 7.</description>
+  <description>A lock registry for Spring Integration 7.</description>
 
   <properties>
     <module.name>holdfast.spring.integration</module.name>
@@ -23,7 +23,7 @@
     <dependency>
       <groupId>org.springframework.integration</groupId>
       <artifactId>spring-integration-core</artifactId>
-      <version>6.5.10</version>
+      <version>7.2.1</version>
       <scope>provided</scope>
     </dependency>
     <dependency>
@@ -34,39 +34,4 @@
       <scope>test</scope>
     </dependency>
   </dependencies>
-
-  <build>
-    <plugins>
-      <plugin>
-        <artifactId>maven-surefire-plugin</artifactId>
-        <!-- One jar serves several versions of the framework, so the same compiled classes are tested with each. -->
-        <executions>
-          <execution>
-            <id>spring-integration-7</id>
-            <goals>
-              <goal>test</goal>
-            </goals>
-            <configuration>
-              <reportNameSuffix>spring-integration-7</reportNameSuffix>
-              <systemPropertyVariables>
-                <integration.major>7</integration.major>
-              </systemPropertyVariables>
-              <classpathDependencyExcludes>
-                <exclude>org.springframework*:*</exclude>
-                <exclude>io.projectreactor:*</exclude>
-                <exclude>io.micrometer:*</exclude>
-              </classpathDependencyExcludes>
-              <additionalClasspathDependencies>
-                <dependency>
-                  <groupId>org.springframework.integration</groupId>
-                  <artifactId>spring-integration-core</artifactId>
-                  <version>7.2.0</version>
-                </dependency>
-              </additionalClasspathDependencies>
-            </configuration>
-          </execution>
-        </executions>
-      </plugin>
-    </plugins>
-  </build>
 </project>

@@ -29,7 +29,7 @@ func TestJavaFromKotlin(t *testing.T) {
 	classPath := strings.Join([]string{client, "lib/kotlin-stdlib.jar", "lib/kotlinx-coroutines-core-jvm.jar", "."}, string(filepath.ListSeparator))
 
 	compiler := append(strings.Fields(harness.LightJVM), "-cp", "lib/*", "org.jetbrains.kotlin.cli.jvm.K2JVMCompiler")
-	compiler = append(compiler, "-no-stdlib", "-no-reflect", "-jvm-target", "17", "-cp", classPath)
+	compiler = append(compiler, "-no-stdlib", "-no-reflect", "-jvm-target", "25", "-cp", classPath)
 	runJavaTool(t, dir, "java", append(compiler, "Main.kt", "Samples.kt", "Blocking.kt", "Suspending.kt")...)
 	server := harness.StartServer(t, harness.Holdfastd)
 	runJavaTool(t, dir, "java", "-cp", classPath, "MainKt", server.NativeAddr)

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -28,10 +29,19 @@ func TestJavaRelease(t *testing.T) {
 	t.Run("service", func(t *testing.T) {
 		checkJUnitReports(t, buildJavaExample(t, repository, "examples/service/java", "test"))
 	})
+	t.Run("service with JUnit 5", func(t *testing.T) { testServiceWithJUnit5(t, repository) })
 	t.Run("jlink", func(t *testing.T) { testJlink(t, repository) })
 	t.Run("adapter modules", func(t *testing.T) { testAdapterModules(t, repository) })
 	t.Run("period", func(t *testing.T) { testExamplePeriod(t, jar) })
 	t.Run("shutdowns", func(t *testing.T) { testExampleShutdowns(t, jar) })
+}
+
+// holdfast-junit is compiled against JUnit 6, and works with JUnit 5 too.
+func testServiceWithJUnit5(t *testing.T, repository string) {
+	dir := copyJavaExample(t, repository, "examples/service/java")
+	editPOM(t, dir, `(<artifactId>junit-jupiter</artifactId>\s*<version>)[^<]+`, "${1}5.12.2")
+	runMaven(t, dir, "test", "-Dmaven.repo.local="+localRepositoryWithoutHoldfast(t))
+	checkJUnitReports(t, dir)
 }
 
 // checkMavenRepository checks that the repository has the jars and POMs of a release, and no others.
@@ -83,19 +93,35 @@ func readJarFile(t *testing.T, jar, name string) string {
 // returns its directory.
 func buildJavaExample(t *testing.T, repository, example, phase string) string {
 	t.Helper()
+	dir := copyJavaExample(t, repository, example)
+	runMaven(t, dir, phase, "-Dmaven.repo.local="+localRepositoryWithoutHoldfast(t))
+	return dir
+}
+
+// copyJavaExample returns the directory of a copy of an example that takes the client from repository.
+func copyJavaExample(t *testing.T, repository, example string) string {
+	t.Helper()
 	dir := t.TempDir()
 	runJavaTool(t, filepath.Join(repoRoot, example), "cp", "-r", "pom.xml", "src", dir)
-	pom, err := os.ReadFile(filepath.Join(dir, "pom.xml"))
+	editPOM(t, dir, "</project>", "<repositories><repository><id>holdfast</id><url>file://"+repository+
+		"</url><releases><checksumPolicy>fail</checksumPolicy></releases></repository></repositories></project>")
+	return dir
+}
+
+// editPOM replaces the matches of a regular expression in the pom.xml of dir, which must have one.
+func editPOM(t *testing.T, dir, pattern, replacement string) {
+	t.Helper()
+	path, expression := filepath.Join(dir, "pom.xml"), regexp.MustCompile(pattern)
+	pom, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	declaration := "<repositories><repository><id>holdfast</id><url>file://" + repository +
-		"</url><releases><checksumPolicy>fail</checksumPolicy></releases></repository></repositories></project>"
-	if err := os.WriteFile(filepath.Join(dir, "pom.xml"), []byte(strings.Replace(string(pom), "</project>", declaration, 1)), 0o644); err != nil {
+	if !expression.Match(pom) {
+		t.Fatalf("%s does not match %s", path, pattern)
+	}
+	if err := os.WriteFile(path, expression.ReplaceAll(pom, []byte(replacement)), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	runMaven(t, dir, phase, "-Dmaven.repo.local="+localRepositoryWithoutHoldfast(t))
-	return dir
 }
 
 // localRepositoryWithoutHoldfast returns a local Maven repository that shares the user's downloads,

@@ -35,26 +35,14 @@ func javaProject(t *testing.T) string {
 	return filepath.Join(root, "clients/java")
 }
 
-// Run the JUnit tests of the Java client and its adapters on the system's Java, and those of the
-// client on the newest Java too, which has virtual threads.
+// Run the JUnit tests of the Java client and its adapters.
 func TestJavaClient(t *testing.T) {
 	t.Parallel()
 	dir := javaProject(t)
-	t.Run("java-system", func(t *testing.T) {
-		runMaven(t, dir, "verify", "--fail-at-end", "-DargLine="+harness.LightJVM, "-Dtest.postgres="+pgtest.StartForJDBC(t))
-		for _, module := range javaModules {
-			checkJUnitReports(t, filepath.Join(dir, module))
-		}
-	})
-	t.Run("java-newest", func(t *testing.T) {
-		harness.FullTier(t)
-		java := harness.PinnedRuntime(t, "java-newest").Program(t, "java")
-		if err := os.RemoveAll(filepath.Join(dir, "holdfast/target/surefire-reports")); err != nil {
-			t.Fatal(err)
-		}
-		runMaven(t, dir, "test", "--projects=holdfast", "-Djvm="+java, "-DargLine="+harness.LightJVM)
-		checkJUnitReports(t, filepath.Join(dir, "holdfast"))
-	})
+	runMaven(t, dir, "verify", "--fail-at-end", "-DargLine="+harness.LightJVM, "-Dtest.postgres="+pgtest.StartForJDBC(t))
+	for _, module := range javaModules {
+		checkJUnitReports(t, filepath.Join(dir, module))
+	}
 }
 
 // checkJUnitReports fails the test if the module has run no test or has skipped one.

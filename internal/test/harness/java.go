@@ -86,8 +86,8 @@ func readJavaSources(files []string) (map[string]string, error) {
 // compileJava returns a directory with the classes of sources.
 func compileJava(sources map[string]string) (string, error) {
 	names := slices.Sorted(maps.Keys(sources))
-	args := append([]string{"--release", "17", "-encoding", "UTF-8", "-proc:none", "-XDstringConcat=inline", "-d", "classes"}, names...)
-	for _, option := range strings.Fields(LightJVM) {
+	args := append([]string{"--release", "25", "-proc:none", "-XDstringConcat=inline", "-d", "classes"}, names...)
+	for option := range strings.FieldsSeq(LightJVM) {
 		args = append(args, "-J"+option)
 	}
 	cache, err := os.UserCacheDir()

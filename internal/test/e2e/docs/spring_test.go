@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// The samples of the Spring guide and of the starter's reference are code that Maven runs, on each version of Spring Boot.
+// The samples of the Spring guide and of the starter's reference are code that Maven runs.
 func followSpring(t *testing.T, r *reader) {
 	const tests = "holdfast-spring-boot-starter/src/test/java/holdfast/spring/boot/"
 	reference := newReader(t, repoRoot+"/docs/reference/spring-boot.md")

@@ -5,7 +5,7 @@ import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.context.annotation.Bean;
 import org.springframework.orm.jpa.support.OpenEntityManagerInViewFilter;
 
-/** The application that WebLibrariesTest compiles for each version of Spring Boot, and an open-in-view filter for it. */
+/** The application that WebLibrariesTest compiles, and an open-in-view filter for it. */
 @SpringBootConfiguration
 @EnableAutoConfiguration
 class Shop {}

@@ -86,7 +86,7 @@ final class Acquire extends Call<Grant> {
 
     @Override
     long outageLimit() {
-        return isPatient() ? FOREVER : Math.max(Pool.FAILOVER, Math.min(remainingWait(), OUTAGE_LIMIT));
+        return isPatient() ? FOREVER : Math.clamp(remainingWait(), Pool.FAILOVER, OUTAGE_LIMIT);
     }
 
     @Override

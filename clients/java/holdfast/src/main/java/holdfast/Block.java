@@ -96,7 +96,7 @@ final class Block {
             outermost.losses++;
             try {
                 thread.interrupt();
-            } catch (OutOfMemoryError ignored) {
+            } catch (OutOfMemoryError _) {
                 // It could not close the thread's channel. The hold's other listeners must still run.
             }
         }

@@ -35,7 +35,7 @@ final class Checks {
 
     /** Converts a duration of any sign, saturating at FOREVER. */
     static long nanos(String name, Duration value) {
-        return Math.max(-FOREVER, Math.min(TimeUnit.NANOSECONDS.convert(notNull(name, value)), FOREVER));
+        return Math.clamp(TimeUnit.NANOSECONDS.convert(notNull(name, value)), -FOREVER, FOREVER);
     }
 
     static long notNegative(String name, Duration value) {

@@ -28,7 +28,7 @@ final class Dialer {
         InetAddress[] resolve(String host) throws IOException, InterruptedException;
     }
 
-    /** Tests replace it, because Java 17 has no other way to simulate DNS. */
+    /** Tests replace it to simulate DNS for one client. */
     volatile Resolver resolver = InetAddress::getAllByName;
 
     private final Core core;

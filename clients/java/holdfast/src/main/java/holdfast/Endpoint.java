@@ -85,7 +85,7 @@ final class Endpoint {
         if (overlapping.remove(closed)) { // calls give up after a failure, and an older dial may still succeed
             return;
         }
-        connection = overlapping.isEmpty() ? null : overlapping.remove(0);
+        connection = overlapping.isEmpty() ? null : overlapping.removeFirst();
         long reconnect = core.config.reconnect();
         if (wasOpen) {
             redial = core.loop.after(ThreadLocalRandom.current().nextLong(reconnect / 2 + 1), this::dial);

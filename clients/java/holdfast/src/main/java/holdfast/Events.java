@@ -70,7 +70,7 @@ final class Events {
         } catch (Throwable thrown) {
             try {
                 log(Level.WARNING, "a callback has thrown an exception", thrown);
-            } catch (VirtualMachineError ignored) {
+            } catch (VirtualMachineError _) {
                 // There is no memory for the message.
             }
         }

@@ -83,7 +83,7 @@ public final class FencedLock implements Lock {
      */
     @Override
     public boolean tryLock(long time, TimeUnit unit) throws InterruptedException {
-        return enterInterruptibly(Math.max(0, Math.min(Checks.notNull("unit", unit).toNanos(time), FOREVER))) == null;
+        return enterInterruptibly(Math.clamp(Checks.notNull("unit", unit).toNanos(time), 0, FOREVER)) == null;
     }
 
     /**

@@ -31,7 +31,7 @@ public final class Grant implements AutoCloseable {
 
     /** Returns the lowest of the {@link #slotNumbers}. */
     public OptionalInt slot() {
-        return hold.slotNumbers.isEmpty() ? OptionalInt.empty() : OptionalInt.of(hold.slotNumbers.get(0));
+        return hold.slotNumbers.isEmpty() ? OptionalInt.empty() : OptionalInt.of(hold.slotNumbers.getFirst());
     }
 
     /** Returns the numbers of a semaphore's slots that the grant has, in ascending order from 0. Other locks have none. */

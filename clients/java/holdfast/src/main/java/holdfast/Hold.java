@@ -251,7 +251,7 @@ final class Hold {
             return new Reattach(this);
         }
         if (!queued.isEmpty() || now < nextAutomaticCall()) {
-            return queued.isEmpty() ? null : queued.remove(0);
+            return queued.isEmpty() ? null : queued.removeFirst();
         }
         BooleanSupplier wanted = extendWhile;
         if (wanted == null || !wanted.getAsBoolean()) {
@@ -276,7 +276,7 @@ final class Hold {
     }
 
     void onCallFinished(HoldCall finished, boolean succeeded) {
-        if (finished == call) {
+        if (finished.equals(call)) {
             call = null;
             notBefore = succeeded ? 0 : core.loop.now() + Call.RETRY_PAUSE;
             advance();

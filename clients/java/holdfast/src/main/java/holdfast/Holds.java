@@ -52,10 +52,10 @@ final class Holds {
         if (hold.index < 0) {
             return;
         }
-        Hold last = all.get(all.size() - 1);
+        Hold last = all.getLast();
         last.index = hold.index;
         all.set(last.index, last);
-        all.remove(all.size() - 1);
+        all.removeLast();
         hold.index = -1;
         count = all.size();
         if (hold.ticket.spec.delaysClose) {
@@ -116,7 +116,7 @@ final class Holds {
 
     private void runAwaitingClose() {
         while (delayingClose == 0 && !awaitingClose.isEmpty()) {
-            awaitingClose.remove(0).run();
+            awaitingClose.removeFirst().run();
         }
     }
 

@@ -66,7 +66,7 @@ final class Pem {
         char[] password = {}; // the store never leaves memory
         KeyStore store = emptyStore();
         try {
-            store.setKeyEntry("client", privateKey(key, chain.get(0).getPublicKey()), password, chain.toArray(new Certificate[0]));
+            store.setKeyEntry("client", privateKey(key, chain.getFirst().getPublicKey()), password, chain.toArray(new Certificate[0]));
         } catch (KeyStoreException e) {
             throw certificate.invalid("the file must have the certificate and then only its issuers, in order");
         }
@@ -110,7 +110,7 @@ final class Pem {
                     return key;
                 }
             }
-        } catch (GeneralSecurityException | IllegalArgumentException ignored) {
+        } catch (GeneralSecurityException | IllegalArgumentException _) {
             // The cause is left out, because it may quote the key.
         }
         throw file.invalid("the file has no unencrypted PEM key that belongs to the certificate");
@@ -123,10 +123,8 @@ final class Pem {
             default -> key.getAlgorithm();
         });
         signature.initSign(key);
-        signature.update((byte) 0); // Java 17 cannot verify an Ed25519 signature of nothing
         byte[] signed = signature.sign();
         signature.initVerify(publicKey);
-        signature.update((byte) 0);
         return signature.verify(signed);
     }
 

@@ -286,18 +286,18 @@ final class Pool {
                 best.clear();
                 bestRank = rank;
             }
-            if (rank == bestRank && (best.isEmpty() || best.get(0).welcome.node().equals(c.welcome.node()))) {
+            if (rank == bestRank && (best.isEmpty() || best.getFirst().welcome.node().equals(c.welcome.node()))) {
                 best.add(c);
             }
         }
         if (!best.isEmpty()) {
-            activeNode = best.get(0).welcome.node();
+            activeNode = best.getFirst().welcome.node();
             extraFailure = "";
         } else if (!route.isEmpty()) {
             activeLostAt = loop.running();
         }
         route = best;
-        status.update(this, route.isEmpty() || isUnavailable(route.get(0)) ? "" : activeNode);
+        status.update(this, route.isEmpty() || isUnavailable(route.getFirst()) ? "" : activeNode);
         if (!route.isEmpty() && !parked.isEmpty()) {
             List.copyOf(parked.keySet()).forEach(Call::dispatch);
         }
@@ -410,7 +410,7 @@ final class Pool {
             }
         }
         boolean allTooOld = endpoints.stream().allMatch(endpoint -> endpoint.failure instanceof UpgradeNeededException);
-        return allTooOld ? (ServerException) endpoints.get(0).failure : null;
+        return allTooOld ? (ServerException) endpoints.getFirst().failure : null;
     }
 
     /** Returns the error of a call that has found no active node. {@code lastError} is what a node last responded, or empty. */

@@ -27,7 +27,7 @@ final class Shortage {
     static void initialize(String name) {
         try {
             Class.forName(name);
-        } catch (ClassNotFoundException ignored) {
+        } catch (ClassNotFoundException _) {
             // A native image finds only registered classes by name. The client works without the preloading.
         }
     }

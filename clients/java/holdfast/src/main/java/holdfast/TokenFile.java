@@ -19,7 +19,7 @@ final class TokenFile implements Supplier<String> {
             if (Files.isRegularFile(file.path())) { // a pipe can be read only once
                 last = read();
             }
-        } catch (IllegalArgumentException ignored) {
+        } catch (IllegalArgumentException _) {
             // The file may be missing or invalid while it is replaced.
         }
         return last;

@@ -78,7 +78,7 @@ final class Wire {
     void close() {
         try {
             transport.close();
-        } catch (IOException ignored) {
+        } catch (IOException _) {
             // The descriptor is released in any case.
         }
     }

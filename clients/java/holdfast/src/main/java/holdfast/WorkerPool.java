@@ -173,7 +173,7 @@ final class WorkerPool implements Executor {
             }
             try {
                 wait(IDLE / MILLI);
-            } catch (InterruptedException | OutOfMemoryError ignored) {
+            } catch (InterruptedException | OutOfMemoryError _) {
                 // Only the shutdown ends the pool.
             }
             job = head;

@@ -8,7 +8,6 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
-import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import holdfast.testing.Cluster;
 import java.util.ArrayList;
@@ -18,7 +17,6 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicInteger;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 
@@ -167,10 +165,8 @@ class FencedLockTest extends ServerTestBase {
     }
 
     @Test
-    @Tag("virtual-threads")
     void tenThousandVirtualThreadsWait() throws Exception {
-        assumeTrue(Runtime.version().feature() >= 21, "virtual threads need Java 21");
-        ExecutorService threads = (ExecutorService) Executors.class.getMethod("newVirtualThreadPerTaskExecutor").invoke(null);
+        ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor();
         Grant first = other.acquire(key, DEFAULTS.autoExtend());
         FencedLock lock = client.lock(key);
         int[] counter = new int[1];

@@ -224,7 +224,6 @@ class WaitingTest extends ServerTestBase {
                     () -> client.acquireAsync("pool/e", EXTENDED).get(30, SECONDS),
                     () -> assertThrows(TimeoutException.class, () -> client.acquireAsync("pool/held", EXTENDED).get(10, MILLISECONDS)),
                     () -> grant.extend(ofSeconds(60)), grant::close, client::close);
-            // Each submission starts a new thread. While others are busy, a thread of Java 17 that is becoming idle can miss one.
             CompletableFuture.runAsync(() -> assertNoOtherTaskRuns(waits)).get(30, SECONDS);
         }
 

@@ -2,6 +2,7 @@ package holdfast.junit;
 
 import java.lang.annotation.Annotation;
 import java.util.HashSet;
+import java.util.Objects;
 import java.util.Set;
 import org.junit.jupiter.api.extension.AfterAllCallback;
 import org.junit.jupiter.api.extension.AfterEachCallback;
@@ -53,8 +54,9 @@ public final class HoldfastExtension implements ParameterResolver, BeforeAllCall
     }
 
     @Override
+    @SuppressWarnings("deprecation") // JUnit 5 lacks the replacement, computeIfAbsent
     public TestServer resolveParameter(ParameterContext parameter, ExtensionContext context) {
-        return context.getStore(NAMESPACE).getOrComputeIfAbsent(TestServer.class, key -> TestServer.start(), TestServer.class);
+        return Objects.requireNonNull(context.getStore(NAMESPACE).getOrComputeIfAbsent(TestServer.class, _ -> TestServer.start(), TestServer.class));
     }
 
     @Override

@@ -1,4 +1,4 @@
-/** Holdfast as a lock provider for ShedLock 5, 6 and 7. Start with {@link holdfast.shedlock.HoldfastLockProvider}. */
+/** Holdfast as a lock provider for ShedLock 7. Start with {@link holdfast.shedlock.HoldfastLockProvider}. */
 @NullMarked
 package holdfast.shedlock;
 

@@ -32,7 +32,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** The POM runs these tests with each major version of ShedLock. */
+/** The provider on a healthy node. */
 class CompatibilityTest {
     private static Cluster cluster;
     private static Holdfast holdfast;
@@ -62,12 +62,6 @@ class CompatibilityTest {
         Optional<SimpleLock> lock = provider.lock(config(name, ofMinutes(1)));
         lock.ifPresent(SimpleLock::unlock);
         return lock.isPresent();
-    }
-
-    @Test
-    void runsWithTheIntendedVersion() {
-        String jar = LockProvider.class.getProtectionDomain().getCodeSource().getLocation().getPath();
-        assertTrue(jar.contains("shedlock-core-" + System.getProperty("shedlock.major", "6") + "."), jar);
     }
 
     @Test
@@ -145,12 +139,11 @@ class CompatibilityTest {
         List<Runnable> renewals = new ArrayList<>();
         ScheduledThreadPoolExecutor timer = new ScheduledThreadPoolExecutor(1) {
             @Override
-            public ScheduledFuture<?> scheduleAtFixedRate(Runnable renewal, long delay, long period, TimeUnit unit) {
+            public ScheduledFuture<?> schedule(Runnable renewal, long delay, TimeUnit unit) {
                 renewals.add(renewal);
-                return super.scheduleAtFixedRate(renewal, delay, period, unit);
+                return super.schedule(renewal, delay, unit);
             }
         };
-        timer.setRemoveOnCancelPolicy(true);
         try (Holdfast stopping = cluster.builder().build()) {
             LockProvider wrapper = new TrackingLockProviderWrapper(new HoldfastLockProvider(stopping, "jobs/"));
             SimpleLock kept = new KeepAliveLockProvider(wrapper::lock, timer).lock(config("kept", ofMinutes(10))).orElseThrow();
@@ -163,13 +156,12 @@ class CompatibilityTest {
             } while (byHand.isPresent() && !Thread.currentThread().isInterrupted());
             stopped.unlock();
 
-            renewals.get(0).run(); // on the thread that took the lock
-            int scheduled = timer.getQueue().size();
+            renewals.getFirst().run(); // on the thread that took the lock
             kept.unlock();
-            assertEquals(1, scheduled, "a refused extension cancels the renewal");
+            assertEquals(2, renewals.size(), "a refused extension schedules no further renewal");
             assertTrue(isFree("kept"));
         } finally {
-            timer.shutdown();
+            timer.shutdownNow();
         }
     }
 

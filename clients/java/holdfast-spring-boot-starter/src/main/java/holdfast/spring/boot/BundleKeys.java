@@ -33,10 +33,8 @@ final class BundleKeys {
         try {
             Signature signer = Signature.getInstance(algorithm);
             signer.initSign(key);
-            signer.update((byte) 0); // Java 17 cannot verify an Ed25519 signature of nothing
             Signature verifier = Signature.getInstance(algorithm);
             verifier.initVerify(publicKey);
-            verifier.update((byte) 0);
             return verifier.verify(signer.sign());
         } catch (InvalidKeyException | SignatureException e) { // a key of another kind or size
             return false;

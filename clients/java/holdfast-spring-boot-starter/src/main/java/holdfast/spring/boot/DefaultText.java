@@ -57,21 +57,19 @@ final class DefaultText {
             if (object instanceof Object[] || object.getClass().getName().startsWith("java.")) {
                 elementsOf(object).limit(MAX_ELEMENTS).forEach(add);
             }
-        } catch (RuntimeException | LinkageError ignored) {
+        } catch (RuntimeException | LinkageError _) {
             // Another thread has changed the collection, or a field has the type of a missing library. Neither makes the key wrong.
         }
     }
 
     private static Stream<?> elementsOf(Object object) {
-        if (object instanceof Object[] array) {
-            return Arrays.stream(array);
-        } else if (object instanceof Collection<?> collection) {
-            return collection.stream();
-        } else if (object instanceof Map<?, ?> map) {
-            return map.entrySet().stream();
-        } else if (object instanceof Map.Entry<?, ?> entry) {
-            return Stream.of(entry.getKey(), entry.getValue());
-        }
-        return object instanceof Optional<?> optional ? optional.stream() : Stream.empty();
+        return switch (object) {
+            case Object[] array -> Arrays.stream(array);
+            case Collection<?> collection -> collection.stream();
+            case Map<?, ?> map -> map.entrySet().stream();
+            case Map.Entry<?, ?> entry -> Stream.of(entry.getKey(), entry.getValue());
+            case Optional<?> optional -> optional.stream();
+            default -> Stream.empty();
+        };
     }
 }

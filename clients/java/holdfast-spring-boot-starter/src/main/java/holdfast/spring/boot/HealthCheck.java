@@ -2,23 +2,22 @@ package holdfast.spring.boot;
 
 import holdfast.ClientStatus;
 import holdfast.Holdfast;
-import java.util.LinkedHashMap;
-import java.util.Map;
-import java.util.function.BiFunction;
+import org.springframework.boot.health.contributor.Health;
+import org.springframework.boot.health.contributor.HealthIndicator;
 
-/** Describes the client's health without blocking, for either of Spring Boot's health APIs. */
-record HealthCheck(Holdfast holdfast) {
+/** Describes the client's health without blocking. */
+record HealthCheck(Holdfast holdfast) implements HealthIndicator {
     HealthCheck {
         holdfast.status(); // from now on, an idle client follows a failover
     }
 
-    /** Passes the status code and the details to {@code toHealth}. */
-    <H> H run(BiFunction<String, Map<String, Object>, H> toHealth) {
+    @Override
+    public Health health() {
         ClientStatus status = holdfast.status();
-        Map<String, Object> details = new LinkedHashMap<>();
-        details.put("active", status.active());
-        details.put("held", status.held());
-        details.put("connections", status.connections());
-        return toHealth.apply(status.active().isEmpty() ? "DOWN" : "UP", details);
+        return (status.active().isEmpty() ? Health.down() : Health.up())
+                .withDetail("active", status.active())
+                .withDetail("held", status.held())
+                .withDetail("connections", status.connections())
+                .build();
     }
 }

@@ -6,11 +6,10 @@ import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnSingleCandidate;
 import org.springframework.boot.health.autoconfigure.contributor.ConditionalOnEnabledHealthIndicator;
-import org.springframework.boot.health.contributor.Health;
 import org.springframework.boot.health.contributor.HealthIndicator;
 import org.springframework.context.annotation.Bean;
 
-/** Provides the health indicator through the health API of Spring Boot 4. */
+/** Provides the health indicator if Actuator is present. */
 @AutoConfiguration(after = HoldfastAutoConfiguration.class)
 @ConditionalOnClass({HealthIndicator.class, ConditionalOnEnabledHealthIndicator.class})
 @ConditionalOnSingleCandidate(Holdfast.class)
@@ -21,7 +20,6 @@ public final class HoldfastBoot4HealthAutoConfiguration {
     @ConditionalOnEnabledHealthIndicator("holdfast")
     @ConditionalOnMissingBean(name = {"holdfastHealthIndicator", "holdfastHealthContributor"})
     HealthIndicator holdfastHealthIndicator(Holdfast holdfast) {
-        HealthCheck check = new HealthCheck(holdfast);
-        return () -> check.run((status, details) -> Health.status(status).withDetails(details).build());
+        return new HealthCheck(holdfast);
     }
 }

@@ -89,7 +89,7 @@ final class KeyReview {
         List<String> unused = parameters.names().stream().filter(name -> !used.contains(parameters.position(name))).toList();
         boolean lacking = position != null ? !used.contains(position) : !unused.isEmpty() && ID.matcher(word + path).matches();
         String spelling = position != null ? "#{#" + parameters.names().get(position) + path + "}"
-                : "an expression such as #{#" + (unused.isEmpty() ? "id" : unused.get(0)) + "}";
+                : "an expression such as #{#" + (unused.isEmpty() ? "id" : unused.getFirst()) + "}";
         Assert.isTrue(!braced && !lacking && parameters.position(word) == null, text.group() + " is plain text, so calls with different "
                 + "arguments would lock the same key; write " + spelling + ", or #{'" + text.group() + "'} if that text is meant");
     }

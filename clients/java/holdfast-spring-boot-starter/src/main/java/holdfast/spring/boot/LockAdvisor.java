@@ -103,7 +103,7 @@ final class LockAdvisor extends StaticMethodMatcherPointcutAdvisor implements Ap
         try {
             ReflectionUtils.doWithMethods(type, methods::add, ReflectionUtils.USER_DECLARED_METHODS);
             ClassUtils.getAllInterfacesForClassAsSet(type).forEach(each -> methods.addAll(List.of(each.getMethods())));
-        } catch (IllegalStateException | LinkageError ignored) {
+        } catch (IllegalStateException | LinkageError _) {
             // A method names a missing optional class, which must not fail an application without the annotation.
         }
         return methods;

@@ -73,7 +73,7 @@ record Transactions(AbstractPlatformTransactionManager manager) implements Trans
     /** Returns whether the call would work in a transaction of the application that commits after it. */
     static boolean joinsOpenOne(MethodInvocation call, ApplicationContext context) {
         List<Begun> begun = innermostOfEachManager();
-        boolean innermostIsOpen = isActualTransactionActive() && isSynchronizationActive() && (begun.isEmpty() || begun.get(0).counts());
+        boolean innermostIsOpen = isActualTransactionActive() && isSynchronizationActive() && (begun.isEmpty() || begun.getFirst().counts());
         if (!innermostIsOpen && begun.stream().filter(Begun::counts).allMatch(Begun::isSuspended)) {
             return false;
         }
@@ -98,7 +98,7 @@ record Transactions(AbstractPlatformTransactionManager manager) implements Trans
                 resumptions.add(suspendScope());
             }
             for (Begun each : begun) {
-                if (each.ended && begun.get(0).ended) {
+                if (each.ended && begun.getFirst().ended) {
                     TransactionStatus suspension = each.manager.getTransaction(new DefaultTransactionDefinition(PROPAGATION_NOT_SUPPORTED));
                     resumptions.add(0, () -> each.manager.commit(suspension));
                 }

@@ -7,6 +7,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.springframework.boot.health.contributor.Status.DOWN;
+import static org.springframework.boot.health.contributor.Status.UP;
 
 import holdfast.Event;
 import holdfast.Grant;
@@ -23,8 +25,11 @@ import java.util.concurrent.Semaphore;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.springframework.boot.health.actuate.endpoint.HealthDescriptor;
+import org.springframework.boot.health.actuate.endpoint.HealthEndpoint;
+import org.springframework.boot.health.actuate.endpoint.IndicatedHealthDescriptor;
+import org.springframework.boot.health.contributor.Health;
 import org.springframework.context.ConfigurableApplicationContext;
-import org.springframework.expression.spel.standard.SpelExpressionParser;
 
 /** The health indicator and the metrics. */
 class ActuatorTest extends ApplicationTestBase {
@@ -32,18 +37,18 @@ class ActuatorTest extends ApplicationTestBase {
     void frozenNodeAffectsHealthButNotLiveness() {
         try (var application = start(Plain.class, "holdfast.ping-interval=100ms", "holdfast.ping-timeout=500ms",
                 "management.endpoint.health.probes.enabled=true")) {
-            await("UP", () -> health(application, "holdfast", "status").equals("UP"));
+            await("UP", () -> health(application, "holdfast").getStatus().equals(UP));
             server.freeze(0);
             try {
-                await("DOWN", () -> health(application, "holdfast", "status").equals("DOWN"));
-                assertEquals("UP", health(application, "liveness", "status"));
-                String details = health(application, "holdfast", "details");
+                await("DOWN", () -> health(application, "holdfast").getStatus().equals(DOWN));
+                assertEquals(UP, health(application, "liveness").getStatus());
+                String details = ((IndicatedHealthDescriptor) health(application, "holdfast")).getDetails().toString();
                 assertTrue(details.contains(server.address(0)), details);
                 assertFalse(details.contains(Cluster.TOKEN), details);
             } finally {
                 server.thaw(0);
             }
-            await("UP again", () -> health(application, "holdfast", "status").equals("UP"));
+            await("UP again", () -> health(application, "holdfast").getStatus().equals(UP));
         }
     }
 
@@ -98,10 +103,11 @@ class ActuatorTest extends ApplicationTestBase {
             try (Holdfast client = server.builder().addresses(dead.address(), relay.address()).build()) {
                 HealthCheck check = new HealthCheck(client);
                 client.acquire("health");
-                assertEquals(List.of("UP", "n0", 1), check.run((status, details) -> List.of(status, details.get("active"), details.get("held"))));
+                Health health = check.health();
+                assertEquals(List.of(UP, "n0", 1), List.of(health.getStatus(), health.getDetails().get("active"), health.getDetails().get("held")));
                 relay.refuse("health", 6, Integer.MAX_VALUE); // unavailable
                 client.acquireAsync("health", LockOptions.defaults().autoExtend());
-                await("DOWN", () -> check.run((status, details) -> status.equals("DOWN")));
+                await("DOWN", () -> check.health().getStatus().equals(DOWN));
             }
         }
     }
@@ -119,9 +125,7 @@ class ActuatorTest extends ApplicationTestBase {
         }
     }
 
-    /** Uses an expression, because the endpoint's class differs between Boot 3 and 4. */
-    private static String health(ConfigurableApplicationContext application, String path, String field) {
-        var expression = new SpelExpressionParser().parseExpression("healthForPath('" + path + "')." + field);
-        return String.valueOf(expression.getValue(application.getBean("healthEndpoint")));
+    private static HealthDescriptor health(ConfigurableApplicationContext application, String path) {
+        return application.getBean(HealthEndpoint.class).healthForPath(path);
     }
 }

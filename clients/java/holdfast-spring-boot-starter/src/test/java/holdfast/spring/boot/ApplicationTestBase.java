@@ -1,13 +1,10 @@
 package holdfast.spring.boot;
 
-import static org.junit.jupiter.api.Assertions.assertTrue;
-
 import holdfast.testing.Cluster;
 import java.util.Map;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Timeout;
-import org.springframework.boot.SpringBootVersion;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.context.ConfigurableApplicationContext;
@@ -23,7 +20,6 @@ abstract class ApplicationTestBase {
 
     @BeforeAll
     static void startServer() {
-        assertTrue(SpringBootVersion.getVersion().startsWith(System.getProperty("boot.major", "3")));
         server = Cluster.single("HOLDFAST_AUTH_TOKEN=" + Cluster.TOKEN);
     }
 

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.springframework.core.ResolvableType.forClassWithGenerics;
 
 import holdfast.Holdfast;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -19,7 +20,9 @@ import net.javacrumbs.shedlock.core.LockProvider;
 import net.javacrumbs.shedlock.core.SimpleLock;
 import org.junit.jupiter.api.Test;
 import org.springframework.context.annotation.Bean;
+import org.springframework.core.ParameterizedTypeReference;
 import org.springframework.integration.support.locks.DefaultLockRegistry;
+import org.springframework.integration.support.locks.DistributedLock;
 import org.springframework.integration.support.locks.LockRegistry;
 
 /** Which beans the starter provides. */
@@ -36,7 +39,7 @@ class BeansTest extends ApplicationTestBase {
         }
 
         @Bean
-        LockRegistry ownRegistry() {
+        LockRegistry<Lock> ownRegistry() {
             return new DefaultLockRegistry();
         }
     }
@@ -73,7 +76,8 @@ class BeansTest extends ApplicationTestBase {
             SimpleLock jobLock = application.getBean(LockProvider.class).lock(job).orElseThrow();
             assertEquals(1, client.holders("shop/job").total());
             jobLock.unlock();
-            Lock orderLock = application.getBean(LockRegistry.class).obtain("order");
+            assertEquals(0, application.getBeanNamesForType(forClassWithGenerics(LockRegistry.class, DistributedLock.class)).length);
+            Lock orderLock = application.getBeanProvider(new ParameterizedTypeReference<LockRegistry<Lock>>() {}).getObject().obtain("order");
             orderLock.lock();
             assertEquals(1, client.holders("shop/order").total());
             orderLock.unlock();

@@ -52,7 +52,7 @@ class MetricsBindingTest extends ApplicationTestBase {
         }
     }
 
-    /** A registry needs its filters, as it does its customizers. Only the filters have the same type in Boot 3 and 4. */
+    /** A registry needs its filters, as it does its customizers. */
     static class RegistryThatNeedsTheClient extends Plain {
         @Bean
         MeterFilter filter(Holdfast holdfast) throws InterruptedException {

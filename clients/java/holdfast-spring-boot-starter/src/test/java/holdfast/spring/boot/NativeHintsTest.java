@@ -26,8 +26,7 @@ class NativeHintsTest {
                 return application;
             }
         }.process();
-        String file = System.getProperty("boot.major", "3").equals("3") ? "reflect-config.json" : "reachability-metadata.json";
-        String hints = Files.readString(output.resolve("resources/META-INF/native-image/app/app").resolve(file));
+        String hints = Files.readString(output.resolve("resources/META-INF/native-image/app/app/reachability-metadata.json"));
         for (Class<?> type : List.of(HoldfastProperties.class, HoldfastProperties.Ssl.class)) {
             assertTrue(hints.contains('"' + type.getName() + '"'), type.getName());
         }

@@ -313,7 +313,7 @@ class ShutdownTest extends ApplicationTestBase {
     static class FailingStart extends Factory {
         static CompletableFuture<Boolean> protectedToItsEnd;
 
-        /** After a failed start, Spring 7 would first wait for the executor to pause. */
+        /** After a failed start, Spring would first wait for the executor to pause. */
         @Bean
         DefaultLifecycleProcessor lifecycleProcessor() {
             DefaultLifecycleProcessor processor = new DefaultLifecycleProcessor();

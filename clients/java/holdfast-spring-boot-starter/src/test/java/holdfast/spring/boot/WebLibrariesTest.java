@@ -11,7 +11,6 @@ import holdfast.testing.Cluster;
 import java.io.IOException;
 import java.net.URL;
 import java.net.URLClassLoader;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -30,20 +29,17 @@ import org.junit.platform.launcher.listeners.SummaryGeneratingListener;
 import org.springframework.core.NestedExceptionUtils;
 import org.springframework.util.ClassUtils;
 
-/** The application in resources/shop, with JPA, Spring MVC and the test slices. Only the Maven executions for this tag have those libraries. */
+/** The application in resources/shop, with JPA, Spring MVC and the test slices. Only the Maven execution for this tag has those libraries. */
 @Tag("web")
 class WebLibrariesTest extends ApplicationTestBase {
     private static URLClassLoader shop;
 
     @BeforeAll
     static void compile(@TempDir Path directory) throws IOException {
-        List<String> arguments = new ArrayList<>(List.of("-parameters", "-proc:none", "-cp", System.getProperty("java.class.path")));
+        List<String> arguments = new ArrayList<>(
+                List.of("-parameters", "-proc:none", "-cp", System.getProperty("java.class.path"), "-d", directory.toString()));
         for (String name : List.of("Shop.java", "OrderService.java", "OrderServiceTest.java")) {
-            String source = Files.readString(Path.of("src/test/resources/shop", name));
-            if (System.getProperty("boot.major").equals("4")) {
-                source = source.replace("boot.test.autoconfigure.jdbc", "boot.jdbc.test.autoconfigure");
-            }
-            arguments.add(Files.writeString(Files.createDirectories(directory.resolve("shop")).resolve(name), source).toString());
+            arguments.add("src/test/resources/shop/" + name);
         }
         assertEquals(0, ToolProvider.getSystemJavaCompiler().run(null, null, null, arguments.toArray(String[]::new)));
         shop = new URLClassLoader(new URL[] {directory.toUri().toURL()}, WebLibrariesTest.class.getClassLoader());

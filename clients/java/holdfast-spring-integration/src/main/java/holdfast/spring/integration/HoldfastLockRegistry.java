@@ -5,12 +5,12 @@ import holdfast.Holdfast;
 import holdfast.LockOptions;
 import java.time.temporal.ChronoUnit;
 import java.util.Objects;
+import java.util.concurrent.locks.Lock;
 import org.springframework.integration.support.locks.ExpirableLockRegistry;
 
 /**
- * A Spring Integration lock registry whose locks are {@link FencedLock}s. With Spring Integration 7, declare the bean as
- * {@code LockRegistry<Lock>}; its {@code DistributedLock} is not offered. A {@code LockRegistry<DistributedLock>} is injected too, but
- * its {@code obtain} then fails with {@code ClassCastException}.
+ * A Spring Integration lock registry whose locks are {@link FencedLock}s. Inject it as {@code LockRegistry<Lock>}; it does not offer
+ * {@code DistributedLock}.
  *
  * <pre>
  * &#64;Bean
@@ -26,7 +26,7 @@ import org.springframework.integration.support.locks.ExpirableLockRegistry;
  * leader can overlap its successor, so its writes need fencing. {@code Candidate.onGranted} runs on the thread that holds the lock,
  * and can read the fencing token with {@code registry.obtain(role).token()}.
  */
-public final class HoldfastLockRegistry implements ExpirableLockRegistry {
+public final class HoldfastLockRegistry implements ExpirableLockRegistry<Lock> {
     private final Holdfast holdfast;
     private final String keyPrefix;
     private final LockOptions options;

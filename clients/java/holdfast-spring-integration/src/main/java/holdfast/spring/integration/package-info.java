@@ -1,4 +1,4 @@
-/** Holdfast as a lock registry for Spring Integration 6.5 and 7. Start with {@link holdfast.spring.integration.HoldfastLockRegistry}. */
+/** Holdfast as a lock registry for Spring Integration 7. Start with {@link holdfast.spring.integration.HoldfastLockRegistry}. */
 @NullMarked
 package holdfast.spring.integration;
 

@@ -11,23 +11,16 @@ import holdfast.LockOptions;
 import holdfast.testing.Cluster;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.locks.Lock;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 import org.springframework.integration.support.locks.ExpirableLockRegistry;
-import org.springframework.integration.support.locks.LockRegistry;
 
-/** The POM runs the tests of this package with Spring Integration 6.5 and 7. */
 class HoldfastLockRegistryTest {
-    @Test
-    void runsWithTheIntendedVersion() {
-        String version = LockRegistry.class.getPackage().getImplementationVersion();
-        assertTrue(version.startsWith(System.getProperty("integration.major", "6") + "."), version);
-    }
-
     @Test
     void executeLockedHoldsThePrefixedKeyAndIsReentrant() throws Exception {
         try (Cluster cluster = Cluster.single(); Holdfast holdfast = cluster.builder().build()) {
-            ExpirableLockRegistry registry = new HoldfastLockRegistry(holdfast, "orders/");
+            ExpirableLockRegistry<Lock> registry = new HoldfastLockRegistry(holdfast, "orders/");
             String result = registry.executeLocked("7", () -> {
                 registry.expireUnusedOlderThan(0);
                 assertTrue(holdfast.tryAcquire("orders/7").isEmpty());
