@@ -35,11 +35,11 @@ func (ns *namespace) awaitService() {
 	ns.await("kubectl exec client -- holdfast run probe --try --addr http://holdfast:7621 -- sh -c true")
 }
 
-// A released installation whose certificate has only the short names renews it, and then upgrades.
+// A released installation renews its certificate, and then upgrades.
 func testUpgradeWithTLS(ns *namespace) {
 	ns.createCA()
 	issue := ns.manual("subjectAltName")
-	ns.run(strings.Replace(issue, "\n", "\nnames='DNS:holdfast,DNS:*.holdfast-nodes'\n", 1))
+	ns.run(issue)
 	ns.installReleased("tls.existingSecret=holdfast-tls")
 	ns.startClient(clientOptions{addresses: "holdfast", tls: true}) // needs the redirects
 	finish := ns.observe("renewal and upgrade with TLS")

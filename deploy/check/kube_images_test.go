@@ -40,7 +40,7 @@ func buildClusterImages(t *testing.T) string {
 		git -C "$repo" archive "$(tail -n 1 "$repo/tools/released")" | tar -x -C released
 		go -C released build -ldflags "-X main.version=v$(cat released/VERSION)" -o ../old/holdfastd ./cmd/server
 		go -C released build -ldflags "-X main.version=v$(cat released/VERSION)" -o ../old/holdfast ./cmd/holdfast
-		build `+releasedImage+` old 'FROM `+imageName+`' 'COPY holdfast holdfastd /bin/' 'ENV HOLDFAST_NATIVE_ADDR=:7620 HOLDFAST_HTTP_ADDR=:7621'
+		build `+releasedImage+` old 'FROM `+imageName+`' 'COPY holdfast holdfastd /bin/'
 
 		go -C "$repo" build -o "$PWD/worker/leader" ./examples/leader
 		go -C "$repo" build -o "$PWD/worker/observer" deploy/check/testdata/kubernetes/observer/main.go

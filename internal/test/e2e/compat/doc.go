@@ -5,7 +5,7 @@
 // and a rollback in each mode. breaks.txt lists the breaks that are intended; any other fails.
 //
 // That release is built from the git history, so the tests need a full clone, and for the clients Python,
-// Node, tsc, a JDK and Maven. The build stays in holdfast-compat in the user's cache directory, which is
+// Node, the pinned TypeScript, a JDK and Maven. The build stays in holdfast-compat in the user's cache directory, which is
 // safe to delete. With -short, nothing is built.
 //
 // No older release is built. testdata/stored has the data that each release has written, and the

@@ -177,18 +177,10 @@ func (m *machine) moveAway(names ...string) {
 	}
 }
 
-// unitSettings returns what the unit of the installed release sets.
-func (m *machine) unitSettings() []string {
-	if m.installed.name == currentVersion.name {
-		return nil
-	}
-	return []string{"HOLDFAST_DATA_DIR=" + m.dataDir, "HOLDFAST_JOURNAL=interval"}
-}
-
 // startService returns when systemctl start would: once the ports are open, in sync or not.
 func (m *machine) startService() {
 	m.t.Helper()
-	m.start(m.installed, append(m.unitSettings(), m.settings...)...)
+	m.start(m.installed, m.settings...)
 	harness.AwaitListening(m.t, m.process.Log)
 }
 

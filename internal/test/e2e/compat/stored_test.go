@@ -31,6 +31,7 @@ const (
 	sinceRaftMember   = 2
 	sinceDeliveries   = 5
 	sinceSetup        = 8
+	sinceRevisions    = 9
 )
 
 // A single node loads its journal (snapshot and later events), token high-water mark and tokens file.

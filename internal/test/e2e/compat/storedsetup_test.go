@@ -7,7 +7,9 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"fmt"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -46,6 +48,31 @@ func TestStoredSetupFolder(t *testing.T) {
 			t.Errorf("holdfast run:\n%s", p.Log.Text())
 		}
 	})
+}
+
+// storedRevision is the run of holdfast apply that a stored folder has recorded.
+const storedRevision = "2027-01-08T07:00:00Z ZB3KQ5TDWJ7HXN2RMVYC4FLGSA"
+
+// The folder's record of the runs of holdfast apply survives a renewal, and takes further runs.
+func TestStoredRevisions(t *testing.T) {
+	forEachStoredSet(t, sinceRevisions, func(t *testing.T, set storedSet) {
+		dir := set.path("setup")
+		redateCA(t, dir)
+		mustRun(t, ".", currentVersion.cliPath(), "setup", dir, "--renew")
+		want := fmt.Sprintf("formed: true, revisions: %q", []string{storedRevision, "formed", "next"})
+		if got := currentVersion.recordRevisions(t, dir, "next"); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	})
+}
+
+// recordRevisions adds lines to the record in dir with v's own code, and returns what that code then reads.
+func (v version) recordRevisions(t *testing.T, dir string, lines ...string) string {
+	const program = "./cmd/holdfast/internal/revisions"
+	source := filepath.Join(currentVersion.sourceDir, "internal/test/e2e/compat/testdata/setup/revisions.go")
+	overlay := filepath.Join(t.TempDir(), "overlay.json")
+	writeFile(t, overlay, fmt.Appendf(nil, `{"Replace": {%q: %q}}`, program+"/main.go", source))
+	return mustRun(t, v.sourceDir, append([]string{"go", "run", "-overlay", overlay, program, dir}, lines...)...)
 }
 
 // redateCA signs the folder's CA again for today, so that the test outlasts its ten years.

@@ -171,6 +171,7 @@ func (w *setWriter) writeFences() {
 func (w *setWriter) writeSetup() {
 	dir, hosts := w.set.path("setup"), w.hosts(3)
 	mustRun(w.t, ".", previous.cliPath(), "setup", dir, "n1="+hosts[0], "n2="+hosts[1], "n3="+hosts[2])
+	previous.recordRevisions(w.t, dir, storedRevision, "formed")
 	env := filepath.Join(dir, "admin.env")
 	writeFile(w.t, env, bytes.ReplaceAll(readFile(w.t, env), []byte(dir), []byte(storedSetupDir)))
 }
