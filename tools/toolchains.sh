@@ -6,7 +6,7 @@ cd "$(dirname "$0")/.."
 # require NAME OLDEST COMMAND... compares the first version in the output of COMMAND with OLDEST.
 require() {
     local name=$1 oldest=$2 found
-    found=$("${@:3}" 2>/dev/null | grep -Eo '[0-9]+(\.[0-9]+)*' | sed -n 1p) || true
+    found=$("${@:3}" 2>/dev/null | grep -Eo '[0-9]+(\.[0-9]+)+|[0-9]+$' | sed -n 1p) || true
     if [[ -z $found ]]; then
         echo "setup: $name $oldest or later is needed, and there is no working $3 on the PATH" >&2
     elif ! printf '%s\n' "$oldest" "$found" | sort -C -t . -k 1,1n -k 2,2n -s; then

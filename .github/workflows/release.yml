@@ -117,7 +117,7 @@ jobs:
         with:
           node-version: "26"
           package-manager-cache: false
-      - run: pipx install uv==0.13.8
+      - run: pipx install uv==0.14.1
       - name: Log in to the image's registry
         if: vars.IMAGE
         continue-on-error: true # the push then fails, and the other registries go on

@@ -18,7 +18,7 @@ func TestSetupNamesOldToolchains(t *testing.T) {
 		{"go", "echo go version go1.26.8", "setup: Go 1.27 or later is needed, and the go on the PATH is 1.26.8\n"},
 		{"python3", "echo Python 3.9.2", "setup: Python 3.15 or later is needed, and the python3 on the PATH is 3.9.2\n"},
 		{"javac", "echo javac 17.0.2", "setup: Java 25 or later is needed, and the javac on the PATH is 17.0.2\n"},
-		{"mvn", "echo Apache Maven 3.9.11", "setup: Maven 3.10 or later is needed, and the mvn on the PATH is 3.9.11\n"},
+		{"mvn", `printf '\033[1mApache Maven 3.9.11\033[0m\n'`, "setup: Maven 3.10 or later is needed, and the mvn on the PATH is 3.9.11\n"},
 		{"node", "echo v24.16.0", "setup: Node.js 26 or later is needed, and the node on the PATH is 24.16.0\n"},
 		{"node", "exit 127", "setup: Node.js 26 or later is needed, and there is no working node on the PATH\n"},
 	} {
