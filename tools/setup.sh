@@ -84,7 +84,11 @@ if [[ -n ${TEST_KERNEL_DIR:-} ]]; then
 fi
 
 "$(dirname "$0")/toolchains.sh"
-"$(dirname "$0")/runtimes.sh" install || echo "setup: a runtime could not be installed: what needs it is skipped" >&2
+
+# This comes last, because uWSGI is compiled with gcc.
+install_runtimes() {
+    "$(dirname "$0")/runtimes.sh" install || echo "setup: a runtime could not be installed: what needs it is skipped" >&2
+}
 
 missing=()
 if [[ ${TEST_GATE:-} != 1 ]]; then
@@ -93,17 +97,20 @@ if [[ ${TEST_GATE:-} != 1 ]]; then
         [[ -d /usr/share/php/${pair%%:*} ]] || missing+=("${pair#*:}")
     done
     php --ri redis &>/dev/null || missing+=(php-redis)
-    [[ -d /usr/share/nodejs/redis ]] || missing+=(node-redis) # tested with the Redis proxy
 fi
 for pair in "${needed[@]}"; do
     command -v "${pair%%:*}" >/dev/null || missing+=("${pair#*:}")
 done
 # PostgreSQL's server programs are not in the PATH.
 if ! command -v initdb >/dev/null && ! compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null; then missing+=(postgresql); fi
-if ((${#missing[@]} == 0)); then exit 0; fi
+if ((${#missing[@]} == 0)); then
+    install_runtimes
+    exit 0
+fi
 
 if ((EUID != 0)) || ! command -v apt-get >/dev/null; then
     echo "setup: missing ${missing[*]}, and no root with apt to install them: what needs them is skipped" >&2
+    install_runtimes
     exit 0
 fi
 echo "setup: installing ${missing[*]}"
@@ -127,3 +134,4 @@ for service in haproxy nginx redis-server; do
         invoke-rc.d "$service" stop || true
     fi
 done
+install_runtimes

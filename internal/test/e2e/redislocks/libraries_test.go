@@ -73,10 +73,8 @@ func inPHP(client string) func(*testing.T) []string {
 	}
 }
 
-// withNodeRedis sets NODE_PATH for a Node.js that is not Debian's.
 func withNodeRedis(t *testing.T) []string {
-	harness.Need(t, "node")
-	return []string{"env", "NODE_PATH=/usr/share/nodejs", "node", "testdata/shared.cjs"}
+	return []string{"env", "NODE_PATH=" + filepath.Join(nodeLibraries(t), "node_modules"), "node", "testdata/shared.cjs"}
 }
 
 func withIoredis(library string) func(*testing.T) []string {

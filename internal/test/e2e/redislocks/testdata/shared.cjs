@@ -9,7 +9,10 @@ const TTL = 100000;
 const ifOwned = (call) => defineScript({
   NUMBER_OF_KEYS: 1,
   SCRIPT: `if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call(${call}) end return 0`,
-  transformArguments: (...args) => args.map(String),
+  parseCommand(parser, key, ...args) {
+    parser.pushKey(key);
+    parser.push(...args.map(String));
+  },
   transformReply: (reply) => reply === 1,
 });
 
@@ -82,7 +85,7 @@ async function main() {
   const id = await client.clientId();
   await { locks, errors, multi }[check]();
   assert.equal(await client.clientId(), id, 'the client reconnected');
-  await client.quit();
+  await client.close();
   console.log('passed');
 }
 
