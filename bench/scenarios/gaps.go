@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -31,7 +32,8 @@ func measureFailoverGaps(ctx context.Context) error {
 		name   string
 		signal syscall.Signal
 	}{{"is killed", syscall.SIGKILL}, {"stops gracefully", syscall.SIGTERM}, {"goes silent", syscall.SIGSTOP}} {
-		row := "| " + fault.name
+		var row strings.Builder
+		row.WriteString("| " + fault.name)
 		for _, s := range []lockService{holdfast{}, etcd{}} {
 			var all []time.Duration
 			err := withCluster(ctx, s, 0, func(c *cluster, _ *member) error {
@@ -47,9 +49,9 @@ func measureFailoverGaps(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			row += fmt.Sprintf(" | %.0f ms (%.0f)", milliseconds(median(all)), milliseconds(slices.Max(all)))
+			fmt.Fprintf(&row, " | %.0f ms (%.0f)", milliseconds(median(all)), milliseconds(slices.Max(all)))
 		}
-		fmt.Println(row, "|")
+		fmt.Println(row.String(), "|")
 	}
 	return nil
 }

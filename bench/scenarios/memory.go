@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
+	"strings"
 )
 
 // singleHoldfast makes every member a node of its own, in memory.
@@ -28,19 +29,20 @@ func measureMemory(ctx context.Context) error {
 		lockService
 	}{{"single node", singleHoldfast{}}, {"priority mode", priorityHoldfast{}}, {"Raft mode", holdfast{}}} {
 		base, err := peakMemoryMB(ctx, mode, 0)
-		row := fmt.Sprintf("| %s | %d MB", mode.name, base)
+		var row strings.Builder
+		fmt.Fprintf(&row, "| %s | %d MB", mode.name, base)
 		for _, length := range keyLengths {
 			if err != nil {
 				return err
 			}
 			var peak int64
 			peak, err = peakMemoryMB(ctx, mode, length)
-			row += fmt.Sprintf(" | %d", (peak-base)*1e6/int64(*heldKeys))
+			fmt.Fprintf(&row, " | %d", (peak-base)*1e6/int64(*heldKeys))
 		}
 		if err != nil {
 			return err
 		}
-		fmt.Println(row, "|")
+		fmt.Println(row.String(), "|")
 	}
 	return nil
 }

@@ -108,7 +108,7 @@ func acquireWithLongOwners(t *testing.T, addr string, n int, key func(int) strin
 	cfg, _ := websocket.NewConfig("ws://"+addr+"/v1/ws", "http://"+addr)
 	cfg.Protocol = []string{"holdfast.v1"}
 	var ws *websocket.Conn
-	for i := 0; i < n; i++ {
+	for i := range n {
 		if i%perSocket == 0 {
 			var err error
 			if ws, err = websocket.NewClient(cfg, dialTCP(t, addr)); err != nil {

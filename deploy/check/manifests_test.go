@@ -36,7 +36,7 @@ func readManifests(t *testing.T, file string) manifests {
 func decodeManifests(t *testing.T, text []byte) manifests {
 	t.Helper()
 	m := manifests{services: map[string]*corev1.Service{}}
-	for _, doc := range bytes.Split(text, []byte("\n---\n")) {
+	for doc := range bytes.SplitSeq(text, []byte("\n---\n")) {
 		var meta metav1.TypeMeta
 		if err := yaml.Unmarshal(doc, &meta); err != nil {
 			t.Fatal(err)

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // The documented command removes a setting from an installed release, and keeps the others. An empty
@@ -24,8 +23,8 @@ func TestUpgradeRemovesASetting(t *testing.T) {
 	stored := base64.StdEncoding.AppendEncode(nil, bytes.Replace(release, []byte(`"pending-install"`), []byte(`"deployed"`), 1))
 	responses := rolledOut(renderChart(t, "holdfast", ""), 3).apiResponses()
 	responses["/api/v1/namespaces/default/secrets"] = corev1.SecretList{
-		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "SecretList"},
-		Items:    []corev1.Secret{{Data: map[string][]byte{"release": stored}}},
+		APIVersion: "v1", Kind: "SecretList",
+		Items: []corev1.Secret{{Data: map[string][]byte{"release": stored}}},
 	}
 
 	documented := strings.Replace(runShell(t, repoRoot, "grep '^helm upgrade ' docs/running/upgrade.md"), "deploy/helm/holdfast", chartDir, 1)
