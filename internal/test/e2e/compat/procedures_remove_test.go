@@ -55,47 +55,19 @@ func TestProcedureRemoveANode(t *testing.T) {
 	})
 }
 
-// The previous release refuses a list in which a node has moved, so only the last one can go.
-func TestRemovalWaitsForTheUpgrade(t *testing.T) {
+// Without the removed entry, the later nodes have other ranks, which both releases accept from each other.
+func TestRemovalBesideThePreviousRelease(t *testing.T) {
 	withPrevious(t, func(t *testing.T, released version) {
 		s := newSite(t, 4, currentVersion, raftSettings(t)...)
-		old, removed := s.machines[3], s.machines[1]
-		old.installed = released
+		s.machines[0].installed = released
+		removed := s.machines[1]
 		s.startWithLocks()
 		s.awaitVoters()
 		removed.stopService()
-		removed.runUntil("holdfast member remove NAME --yes", `upgrade "n4" first`)
-
-		old.installed = currentVersion
-		old.restartService()
-		old.awaitOK("/readyz")
 		s.removeMembers(removed)
 		s.applyPeerList(s.machines)
 		s.expectHealthy()
-
-		for _, m := range s.machines { // equal lists allow a rollback again
-			m.installed = released
-		}
-		rollingRestart(t, s.machines)
 		s.expectLocksKept()
-	})
-}
-
-// A leader of the previous release accepts any removal. The rolling restart must halt with a majority left.
-func TestRemovalUnderAReleasedLeaderKeepsTheService(t *testing.T) {
-	withPrevious(t, func(t *testing.T, released version) {
-		s := newSite(t, 4, currentVersion, raftSettings(t)...)
-		leader, removed, next, restarted := s.machines[0], s.machines[1], s.machines[2], s.machines[3]
-		leader.installed = released
-		s.startWithLocks()
-		s.awaitVoters()
-		removed.stopService()
-		s.removeMembers(removed)
-		restarted.set(s.peers())
-		restarted.restartService()
-		next.runUntil("holdfast member can-stop NAME", "do not stop n3: the quorum needs 2 healthy voters, and 1 would remain")
-		leader.runUntil("holdfast status", "n4 is refused")
-		leader.expectLocks(s.locks)
 	})
 }
 

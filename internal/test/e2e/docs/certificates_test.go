@@ -28,7 +28,7 @@ const opensslCA = `
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 3650 -subj "/CN=Holdfast CA" -addext keyUsage=critical,keyCertSign -keyout ca.key -out ca.crt
 `
 
-// Python 3.13 and later verify certificates strictly, and so refuse some that Go accepts.
+// Python verifies certificates strictly, and so refuses some that Go accepts.
 func TestPythonAcceptsDocumentedCertificates(t *testing.T) {
 	t.Parallel()
 	harness.Need(t, "openssl")

@@ -72,7 +72,8 @@ public final class Kit {
             SimpleLock lock = context.getBean(LockProvider.class).lock(report).orElseThrow();
             assertEquals(1, server.holders("shop/report").size());
             lock.unlock();
-            context.getBean(LockRegistry.class).executeLocked("order", () -> assertEquals(1, server.holders("shop/order").size()));
+            LockRegistry<?> registry = context.getBean(LockRegistry.class);
+            registry.executeLocked("order", () -> assertEquals(1, server.holders("shop/order").size()));
 
             assertEquals(Status.UP, context.getBean(HealthEndpoint.class).healthForPath("holdfast").getStatus());
             MeterRegistry meters = context.getBean(MeterRegistry.class);
