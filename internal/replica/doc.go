@@ -42,7 +42,8 @@
 //
 // A switchover is Prepare, Prepared, Activate. A higher-priority node requests one (a failback)
 // with Failback. An election candidate that sees a newer state requests it with Fetch, and receives
-// Stream messages, an Offer to adopt, or Diverged.
+// Stream messages, an Offer to adopt, or Diverged. If that takes too long, it reports the role
+// Joining, which leaves the election to the other standbys.
 //
 // Chunk, Stream, Hash and OfferChunk use the bulk lane. All other messages use the control lane and
 // may overtake them. Nothing is retransmitted: a link that loses a message is broken.
@@ -71,7 +72,8 @@
 //	The cluster version and outdated peers                 mesh_version.go
 //	The cluster's identity                                 mesh_identity.go
 //	Clock skew                                             mesh_skew.go
-//	Election rules 1 to 5, starting an epoch               election.go
+//	Election rules 1 to 4, starting an epoch               election.go
+//	Election rule 5: fetching a newer state                catchup.go
 //	The wait for peers after a restart                     restart.go
 //	Receiving the stream and snapshots                     follow.go
 //	Sending the stream, snapshots and offered states       stream.go

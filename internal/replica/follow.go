@@ -23,6 +23,7 @@ type followState struct {
 	partialMerged bool     // the source has merged this partial state; follow as if it were empty
 	phaseSince    Time     // when the request was sent or the stream got in sync
 	syncedFrom    Position // the position at which the stream got in sync
+	fetchUpTo     Position // with isFetch, the position that the source had reported
 	acked         Position // with Config.Journal, the last position acknowledged
 	retryAt       Time     // in phaseIdle, when to send the next Follow
 }

@@ -64,7 +64,7 @@ func (p Position) String() string { return fmt.Sprintf("%d/%d", p.Epoch, p.Seq) 
 type Role uint8
 
 const (
-	Joining Role = iota + 1 // not yet in sync: its state is empty, partial or recovered from an earlier process
+	Joining Role = iota + 1 // not yet in sync: its state is empty, partial or recovered from an earlier process, or it has stepped aside
 	Standby                 // has a complete state
 	Active                  // serves client requests
 	numRoles

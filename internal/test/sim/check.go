@@ -19,6 +19,10 @@ type checker struct {
 	verbose   bool
 	noLoss    bool // in this profile, no acknowledged result may be lost
 
+	// repliesNeedCopy allows a crash only if a live node knows of everything that was answered. In
+	// return, nothing may be lost however far the other nodes lag, and even with async replication.
+	repliesNeedCopy bool
+
 	grants             map[locks.Token]*grantRecord
 	highestToken       map[int]locks.Token   // by rank: the highest token issued, across restarts
 	unmarkedCrashes    map[int]unmarkedCrash // by rank: the last such crash

@@ -10,9 +10,7 @@ import (
 
 // submitOnce sends a command on a new session, waits briefly, and returns the last reply.
 func (s *simulation) submitOnce(p *process, cmd locks.Command) locks.Reply {
-	sink := new(replySink)
-	s.checker.recordAcquire(p, cmd)
-	p.runRequest(func() { p.node.Open(locks.Origin{}, sink).Submit([]locks.Command{cmd}, func() {}) })
+	sink := s.submit(p, cmd)
 	s.world.run(200 * time.Millisecond)
 	return sink.last
 }

@@ -80,6 +80,9 @@ type clientConn struct {
 // Push implements node.Sink. It checks the reply and schedules its delivery to the client.
 func (x *clientConn) Push(r *locks.Reply) {
 	s, reply := x.client.sim, *r
+	if s.checker.repliesNeedCopy && r.Code != locks.Moved {
+		s.checker.markSingleCopy(x.proc)
+	}
 	if r.Code == locks.Queued {
 		s.checker.recordAckedWaiter(x.proc, r.Ticket)
 	}

@@ -8,7 +8,8 @@
 //  3. Within a bounded time after the last fault, the highest-priority running node is active and
 //     all others have the same state.
 //  4. A switchover loses no grant and no waiter with a ticket. In ack mode, neither does a single
-//     crash.
+//     crash. In either mode, no crash loses what a live node knows of, however narrow the links
+//     of the next node in the list are.
 //  5. Each request gets exactly one reply, unless its connection closes.
 //  6. No node stays frozen for longer than a fixed limit.
 //  7. A grant whose release was acknowledged never returns.

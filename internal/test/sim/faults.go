@@ -23,6 +23,7 @@ var faultsByProfile = map[string]string{
 	"journal":      "restartall crash crash active-crash quickrestart pause cut isolate handoff-crash full active-full jump upgrade rollback",
 	"versions":     "upgrade upgrade upgrade rollback rollback crash cut isolate pair slow handoff",
 	"power":        "power power handoff drop jump",
+	"narrow":       "narrow active-narrow-kill active-narrow-kill active-narrow-twice crash handoff drop",
 }
 
 // injectRandomFault injects one of the profile's faults.
@@ -92,6 +93,14 @@ func (s *simulation) injectFault(kind string) {
 			s.world.extraLatency[[2]int{p.rank, others[0].rank}] = 200 * time.Millisecond
 		}
 		s.afterRandomDelay(time.Second, "the successor lags", s.crashActiveSoon)
+	case "narrow":
+		s.narrowLinksOf(p)
+	case "active-narrow-kill":
+		s.crashAheadOfSuccessor(p)
+	case "active-narrow-twice":
+		s.crashAheadOfSuccessor(p)
+		victim := s.randomNode()
+		s.afterRandomDelay(2*time.Second, fmt.Sprintf("crash n%d too", victim.rank), func() { s.crashIfUp(victim) })
 	case "active-snap-kill":
 		s.injectNetworkFault("snap", p)
 		s.crashActiveSoon()
@@ -157,11 +166,13 @@ func (s *simulation) crash(p *process) {
 
 // crashActiveSoon adds a second fault before the cluster has recovered from the first.
 func (s *simulation) crashActiveSoon() {
-	s.afterRandomDelay(10*s.world.latency(), "crash the active node", func() {
-		if p := s.activeOrRandom(); p.up {
-			s.crash(p)
-		}
-	})
+	s.afterRandomDelay(10*s.world.latency(), "crash the active node", func() { s.crashIfUp(s.activeOrRandom()) })
+}
+
+func (s *simulation) crashIfUp(p *process) {
+	if p.up {
+		s.crash(p)
+	}
 }
 
 // isCrashSurvivable reports whether ack replication must survive a crash of p: the other nodes are

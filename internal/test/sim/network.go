@@ -26,6 +26,7 @@ type world struct {
 	pathChangedAt map[[2]int]time.Duration        // when each path was last cut, healed or reset
 	latency       func() time.Duration            // returns the latency of one message
 	extraLatency  map[[2]int]time.Duration        // additional latency per path
+	bandwidth     map[[2]int]int                  // bytes of events and snapshots per second, on narrow paths
 	onSend        func(*process, replica.Message) // if set, sees every peer message
 
 	keyUsages []keyUsage // how the clients use each key; nil in a scenario with its own clients
@@ -78,7 +79,7 @@ func (w *world) run(d time.Duration) {
 // d.
 func (w *world) isPathStable(a, b int, d time.Duration) bool {
 	for _, path := range [][2]int{{a, b}, {b, a}} {
-		if w.cutPaths[path] || w.extraLatency[path] > 0 || w.now-w.pathChangedAt[path] < d {
+		if w.cutPaths[path] || w.extraLatency[path] > 0 || w.bandwidth[path] > 0 || w.now-w.pathChangedAt[path] < d {
 			return false
 		}
 	}
@@ -86,10 +87,10 @@ func (w *world) isPathStable(a, b int, d time.Duration) bool {
 }
 
 // extraRoundTrip returns the added latency of a round trip between two nodes. It is infinite if a
-// path is cut, or has changed since the given time.
+// path is cut or narrow, or has changed since the given time.
 func (w *world) extraRoundTrip(a, b int, since time.Duration) (d time.Duration) {
 	for _, path := range [][2]int{{a, b}, {b, a}} {
-		if w.cutPaths[path] || w.pathChangedAt[path] >= since {
+		if w.cutPaths[path] || w.bandwidth[path] > 0 || w.pathChangedAt[path] >= since {
 			return math.MaxInt64
 		}
 		d += w.extraLatency[path]
@@ -153,14 +154,23 @@ func (l *peerConn) establish(end int) {
 	l.resumeDelivery(1 - end)
 }
 
-// send queues a message from one end, and schedules its delivery.
-func (l *peerConn) send(end int, data []byte) {
+// transmitTime returns how long a bulk message from one end occupies its path.
+func (l *peerConn) transmitTime(end, bytes int) time.Duration {
+	rate := l.world.bandwidth[[2]int{l.ends[end].rank, l.ends[1-end].rank}]
+	if rate == 0 {
+		return 0
+	}
+	return time.Duration(bytes) * time.Second / time.Duration(rate)
+}
+
+// send queues a message from one end, and schedules its delivery. Later messages wait behind it.
+func (l *peerConn) send(end int, data []byte, transmitTime time.Duration) {
 	if l.closed {
 		return
 	}
 	from, to := l.ends[end].rank, l.ends[1-end].rank
 	l.inFlight[end] = append(l.inFlight[end], data)
-	at := max(l.world.now+l.world.latency()+l.world.extraLatency[[2]int{from, to}], l.lastArrival[end])
+	at := max(l.world.now+transmitTime+l.world.latency()+l.world.extraLatency[[2]int{from, to}], l.lastArrival[end])
 	l.lastArrival[end] = at
 	l.world.after(at-l.world.now, func() { l.deliver(end) })
 }
@@ -248,4 +258,8 @@ func (w *world) healAll() {
 		w.pathChangedAt[path] = w.now
 	}
 	clear(w.extraLatency)
+	for path := range w.bandwidth {
+		w.pathChangedAt[path] = w.now
+	}
+	clear(w.bandwidth)
 }

@@ -232,16 +232,10 @@ func (p *process) Push(a replica.Action) bool {
 			if p.world.onSend != nil {
 				p.world.onSend(p, a.Msg)
 			}
-			if a.Lane == replica.Bulk && !l.closed && l.isEndRunning(1-end) {
-				p.world.checker.checkReplicatesTo(p, l.ends[1-end])
-			}
-			l.send(end, replica.AppendMessage(nil, a.Msg))
-			if a.Lane == replica.Bulk {
-				p.schedulePull(a.Link)
-			}
+			p.send(l, end, a)
 		}
 	case replica.Wake:
-		p.schedulePull(a.Link)
+		p.schedulePull(a.Link, 0)
 	case replica.CloseLink:
 		if l, end := p.connByID(a.Link); l != nil {
 			boot := p.bootID
@@ -262,16 +256,31 @@ func (p *process) Push(a replica.Action) bool {
 	return true
 }
 
+// send puts a message on a connection. After a bulk message, the link pulls the next one.
+func (p *process) send(l *peerConn, end int, a replica.Send) {
+	data := replica.AppendMessage(nil, a.Msg)
+	if a.Lane != replica.Bulk {
+		l.send(end, data, 0)
+		return
+	}
+	if !l.closed && l.isEndRunning(1-end) {
+		p.world.checker.checkReplicatesTo(p, l.ends[1-end])
+	}
+	busy := l.transmitTime(end, len(data))
+	l.send(end, data, busy)
+	p.schedulePull(a.Link, busy)
+}
+
 // pullBytes is small, so that a stream is split into many messages.
 const pullBytes = 600
 
-func (p *process) schedulePull(id replica.LinkID) {
+func (p *process) schedulePull(id replica.LinkID, busy time.Duration) {
 	boot := p.bootID
 	if p.pullScheduled[id] {
 		return
 	}
 	p.pullScheduled[id] = true
-	p.world.after(200*time.Microsecond, func() {
+	p.world.after(busy+200*time.Microsecond, func() {
 		if p.isRunning(boot) {
 			p.pullScheduled[id] = false
 			p.deliverInput(replica.Pull{Link: id, Max: pullBytes})

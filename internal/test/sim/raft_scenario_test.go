@@ -38,15 +38,6 @@ func TestRaftScenarios(t *testing.T) {
 	}
 }
 
-// replySink keeps the latest reply to one request.
-type replySink struct{ last locks.Reply }
-
-func (x *replySink) Push(r *locks.Reply) {
-	if r.Op != 0 {
-		x.last = *r
-	}
-}
-
 // expectReply sends a request, waits for its first reply and checks the code.
 func (c *raftCluster) expectReply(p *process, cmd locks.Command, want locks.Code) *replySink {
 	x := new(replySink)

@@ -35,8 +35,11 @@ func newSimulation(seed uint64) *simulation {
 	if s.profile == "restartall" { // three variants: only the token mark is kept, or also a journal
 		s.profile = []string{"restartall", "journal", "power"}[seed%3]
 	}
+	if profile, ok := slowProfiles[seed%11]; ok {
+		s.profile = profile
+	}
 	n := []int{2, 3, 3, 3, 3, 5, 5, 8}[r.IntN(8)]
-	if s.profile == "ackcrash" {
+	if s.profile == "ackcrash" || s.profile == "narrow" {
 		n = max(n, 3)
 	}
 	s.faultCount = 2 + r.IntN(8)
@@ -44,15 +47,16 @@ func newSimulation(seed uint64) *simulation {
 	cfg.LogBytes = []int{1 << 10, 1 << 12, 1 << 16}[r.IntN(3)]
 	cfg.FailbackDelay = time.Duration(r.IntN(1000)) * time.Millisecond
 	cfg.Ack = r.IntN(2) == 0 || s.profile == "ackcrash"
-	if s.profile != "power" && seed%4 != 0 { // so that nodes serve from old journals too
+	if s.profile != "power" && !s.hasSlowNodes() && seed%4 != 0 { // so that nodes serve from old journals too
 		cfg.RestartWait = time.Duration(seed%4) * cfg.StartGrace
 	}
 	s.world = &world{
 		rand: rand.New(rand.NewPCG(seed, 1)), cfg: cfg, chunkSize: 1 + r.IntN(4), cutPaths: map[[2]int]bool{}, pathChangedAt: map[[2]int]time.Duration{},
-		extraLatency: map[[2]int]time.Duration{}, clockSkews: make([]time.Duration, n),
+		extraLatency: map[[2]int]time.Duration{}, bandwidth: map[[2]int]int{}, clockSkews: make([]time.Duration, n),
 		keyUsages: keyUsages[:],
 		log:       func(string, ...any) {}, usesJournal: s.profile == "journal" || s.profile == "power" || s.profile == "versions" && seed%2 == 0,
 	}
+	s.world.usesJournal = s.world.usesJournal || (s.hasSlowNodes() && seed%3 > 0)
 	s.world.keepsTokenMark = s.world.usesJournal || s.profile == "restartall" || s.profile == "versions" || s.profile == "any" && seed%2 == 0
 	// If every node may restart without a disk, clocks only move forward: tokens could fall otherwise.
 	s.world.largeSkews = s.world.keepsTokenMark || s.profile != "any" && s.profile != "handoffcrash"
@@ -65,7 +69,8 @@ func newSimulation(seed uint64) *simulation {
 	s.world.latency = func() time.Duration { return time.Duration(100+r.IntN(longest*1000)) * time.Microsecond }
 	s.checker = newChecker(s.world)
 	s.world.mode = s.checker
-	s.checker.noLoss = s.profile == "graceful" || s.profile == "ackcrash" || s.profile == "power"
+	s.checker.noLoss = s.profile == "graceful" || s.profile == "ackcrash" || s.profile == "power" || s.hasSlowNodes()
+	s.checker.repliesNeedCopy = s.hasSlowNodes()
 	for i := range s.world.clockSkews {
 		if s.world.largeSkews && r.IntN(4) == 0 {
 			s.world.clockSkews[i] = s.randomLargeSkew(r)
