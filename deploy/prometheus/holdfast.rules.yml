@@ -225,6 +225,14 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot write its journal.'
 
+      - alert: HoldfastJournalSlowDisk
+        expr: avg_over_time(holdfast_journal_slow_disk[5m]) > 0.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} is slow to write its journal.'
+
       - alert: HoldfastDeadlockSuspected
         expr: max by (job) (holdfast_suspected_deadlocks) > 0
         for: 1m

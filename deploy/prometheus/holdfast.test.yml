@@ -315,6 +315,21 @@ tests:
               summary: n1 cannot write its journal.
       - {alertname: HoldfastJournalFailing, eval_time: 36m}
 
+  - name: one journal's disk stays slow, and another stalls once
+    interval: 1m
+    input_series:
+      - series: holdfast_journal_slow_disk{job="holdfast", instance="n1"}
+        values: 1x30
+      - series: holdfast_journal_slow_disk{job="holdfast", instance="n2"}
+        values: 0x10 1 0x19
+    alert_rule_test:
+      - alertname: HoldfastJournalSlowDisk
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: holdfast, instance: n1}
+            exp_annotations:
+              summary: The disk of n1 is slow to write its journal.
+
   - name: a reload fails, and a later one succeeds
     interval: 1m
     input_series:

@@ -1,8 +1,11 @@
 package node
 
-import "holdfast/internal/replica"
+import (
+	"holdfast/internal/locks"
+	"holdfast/internal/replica"
+)
 
-// DiskHealth is empty in priority mode, and for a peer that is not a member.
+// DiskHealth is also empty for a peer that is not a member of the Raft cluster.
 type DiskHealth = replica.DiskHealth
 
 const (
@@ -10,10 +13,18 @@ const (
 	DiskSlow = replica.DiskSlow
 )
 
+// sampleDiskLocked tells the engine how long the journal's writes take, if replies wait for them.
+func (n *Node) sampleDiskLocked(now locks.Time) {
+	if n.waitForJournal {
+		n.stepLocked(now, replica.DiskSampled{Took: n.cfg.Journal.SlowestCall()})
+	}
+}
+
+// diskHealthOf returns what q says about m's disk. In priority mode q is nil, and m has it already.
 func diskHealthOf(m *Member, q *Quorum) DiskHealth {
 	switch {
 	case q == nil:
-		return ""
+		return m.Disk
 	case m.Self && q.SlowDisk:
 		return DiskSlow
 	case m.Self: // also before it is a member

@@ -20,6 +20,7 @@ func TestDiskHealthOf(t *testing.T) {
 		{Member{Name: "joining", Alive: true, Self: true}, q, DiskSlow},
 		{Member{Name: "joining", Alive: true, Self: true}, new(Quorum), DiskOK},
 		{Member{Name: "priority", Alive: true, Self: true}, nil, ""},
+		{Member{Name: "priority", Alive: true, Disk: DiskSlow}, nil, DiskSlow},
 	} {
 		if got := diskHealthOf(&tt.member, tt.quorum); got != tt.want {
 			t.Errorf("%+v: got %q, want %q", tt.member, got, tt.want)

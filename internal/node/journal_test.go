@@ -20,6 +20,7 @@ type memJournal struct {
 	mu            sync.Mutex
 	entries       []memJournalEntry
 	invalidations int
+	slowestCall   time.Duration // reported once
 }
 
 type memJournalEntry struct {
@@ -51,6 +52,14 @@ func (j *memJournal) AppendChunk(now replica.Time, at replica.Position, head, ru
 }
 
 func (j *memJournal) SetLastNode(bool) {}
+
+func (j *memJournal) SlowestCall() time.Duration {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	slowest := j.slowestCall
+	j.slowestCall = 0
+	return slowest
+}
 
 func (j *memJournal) Invalidate() { j.invalidations++ }
 
@@ -84,6 +93,34 @@ func TestRepliesWaitForTheJournal(t *testing.T) {
 		n.OnDurable(j.lastPosition())
 		wantReplies(t, &x, "2 granted b")
 		n.OnDurable(j.lastPosition())
+	})
+}
+
+// A single node keeps serving from a slow disk, names it, and writes until it knows that it has recovered.
+func TestSlowDiskOfASingleNode(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		j := new(memJournal)
+		n := startNode(t, func(c *node.Config) { c.Journal, c.JournalFirst = j, true })
+		expect := func(want node.DiskHealth) {
+			t.Helper()
+			if got := n.Members()[0].Disk; got != want || !n.Active().Here {
+				t.Fatalf("the disk is %q, want %q; active: %v", got, want, n.Active().Here)
+			}
+		}
+		time.Sleep(time.Minute)
+		n.OnDurable(j.lastPosition())
+		expect(node.DiskOK)
+
+		j.slowestCall = 2 * time.Second
+		entries := len(j.entries)
+		n.OnDurable(j.lastPosition())
+		time.Sleep(9 * time.Second)
+		expect(node.DiskSlow)
+		time.Sleep(time.Minute)
+		expect(node.DiskOK)
+		if probes := len(j.entries) - entries; probes != 9 {
+			t.Errorf("%d probes, want one per second while the disk counts as slow", probes)
+		}
 	})
 }
 

@@ -68,7 +68,7 @@ type Engine struct {
 	// State of the engine's parts, each defined in its own file.
 	peers      peerSet
 	disk       diskState
-	diskHealth diskHealth
+	diskMeter  replica.DiskMeter
 	table      tableProgress
 	epoch      epochState
 	election   electionState
@@ -95,6 +95,8 @@ func New(node replica.Config, cfg Config, state replica.State, now replica.Time)
 		rand:  rand.New(rand.NewPCG(uint64(node.Incarnation), 0)),
 		log:   raft.NewMemoryStorage(),
 		peers: peerSet{byRank: make([]peer, len(node.Names))},
+
+		diskMeter: replica.NewDiskMeter(node.FailureTimeout),
 	}
 	if stored.Identity != (Identity{}) {
 		e.setIdentity(stored.Identity)

@@ -65,6 +65,8 @@ func sampleMessage(k Kind, seed uint64) Message {
 	switch m := m.(type) {
 	case *Hello:
 		l = &m.Lineage
+	case *Heartbeat:
+		m.Disk = []DiskHealth{"", DiskSlow, DiskOK}[seed%3]
 	case *Follow:
 		l = &m.Lineage
 	case *Fetch:

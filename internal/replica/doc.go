@@ -89,6 +89,7 @@
 //	Merging or adopting an offered state                   merge.go
 //	Comparing state hashes                                 hash.go
 //	Journal progress and failure                           journal.go
+//	Leaving a slow disk; measuring it, as Raft mode does   slowdisk.go, diskmeter.go
 //	The event log that all streams read                    log.go, pagedbuffer.go
 //	Messages and their encoding                            message.go, fields.go, coder.go
 //

@@ -1,5 +1,7 @@
 package replica
 
+import "time"
+
 // Input is an occurrence that the owner feeds to Step. Byte slices are borrowed until Step returns.
 //
 // Activated, StateHash and SnapshotChunk are responses to actions. The owner feeds them while
@@ -87,9 +89,13 @@ type (
 		Why Why  // WhyUnreachable, or 0 for WhyOperator
 	}
 
-	// Journaled reports that the state up to Position is durable. It is fed only with
-	// Config.Journal.
+	// Journaled reports that the state up to Position is durable. It is fed only if replies
+	// wait for the journal.
 	Journaled struct{ Position Position }
+
+	// DiskSampled reports the longest write to the journal that has ended since the last sample, or is
+	// still in flight. If replies wait for the journal, it is fed before each Tick and Journaled.
+	DiskSampled struct{ Took time.Duration }
 
 	// JournalFailing reports whether journal writes are failing, so that the node cannot provide
 	// the configured durability.
@@ -111,4 +117,5 @@ func (OfferMerged) input()         {}
 func (StopRequested) input()       {}
 func (SwitchoverRequested) input() {}
 func (Journaled) input()           {}
+func (DiskSampled) input()         {}
 func (JournalFailing) input()      {}

@@ -14,6 +14,7 @@ func (m *Machine) isFullyJournaled() bool { return !m.cfg.Journal || !m.journal.
 // handleJournaled records the durable position and, on a follower, acknowledges it.
 func (m *Machine) handleJournaled(at Position) {
 	m.journal.durable = at
+	m.disk.meter.Completed(m.now)
 	if m.follow.isSynced() {
 		m.sendAck()
 	}

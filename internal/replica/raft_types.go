@@ -68,15 +68,6 @@ type Member struct {
 	Disk  DiskHealth
 }
 
-// DiskHealth says whether a node's writes to its Raft log are slow. It is empty for a node that is
-// down or runs a version that does not report it.
-type DiskHealth string
-
-const (
-	DiskOK   DiskHealth = "ok"
-	DiskSlow DiskHealth = "slow"
-)
-
 // Needed returns the size of a majority.
 func (q *Quorum) Needed() int { return q.Voters/2 + 1 }
 

@@ -33,8 +33,8 @@ func (m *Machine) startSwitchover(why Why, limit, only Rank) {
 	m.switchover = switchover{inProgress: true, reason: why, maxRank: limit, requestedTarget: only, target: Nobody}
 }
 
-// checkSwitchover starts a switchover if the node is stopping or its journal is failing, and tries
-// the candidates in turn.
+// checkSwitchover starts a switchover if the node is stopping, or its journal is failing or slow, and
+// tries the candidates in turn.
 func (m *Machine) checkSwitchover() {
 	if m.role != Active {
 		return
@@ -47,6 +47,8 @@ func (m *Machine) checkSwitchover() {
 		case m.journal.failing && m.peersSendingState.isEmpty() && m.now >= m.journal.nextSwitchoverAt:
 			m.journal.nextSwitchoverAt = m.now.Add(retryInterval)
 			m.startSwitchover(WhyJournalFailing, MaxNodes, Nobody)
+		case m.shouldLeaveSlowDisk():
+			m.leaveSlowDisk()
 		}
 	}
 	h := &m.switchover
@@ -69,7 +71,7 @@ func (m *Machine) checkSwitchover() {
 }
 
 // tryNextCandidate freezes the node and begins to prepare the highest-priority synced standby that
-// has not been tried.
+// has not been tried. One with a slow disk comes last, and only if this node has to give up its role.
 func (m *Machine) tryNextCandidate() {
 	h := &m.switchover
 	if m.stopping { // a shutdown overrides the original reason: any node will do, and failback stays enabled
@@ -77,13 +79,10 @@ func (m *Machine) tryNextCandidate() {
 		h.maxRank = MaxNodes
 		h.requestedTarget = Nobody
 	}
-	m.forEachPeer(func(r Rank, p *peer) {
-		allowed := !h.tried.has(r) && r <= h.maxRank && (h.requestedTarget == Nobody || h.requestedTarget == r)
-		ready := m.isAlive(r) && m.outbound[r].synced && !p.heartbeat.Stopping && !p.heartbeat.Ineligible && !p.heartbeat.RecoveringFromPause
-		if h.target == Nobody && allowed && ready {
-			h.target = r
-		}
-	})
+	h.target = m.firstCandidate(false)
+	if h.target == Nobody && h.reason != WhySlowDisk && h.reason != WhyFailback {
+		h.target = m.firstCandidate(true)
+	}
 	if h.target == Nobody {
 		switch {
 		case !m.shouldWaitForStandby():
@@ -101,6 +100,22 @@ func (m *Machine) tryNextCandidate() {
 	m.emitNote(FactSwitchover, h.target, h.reason.String())
 	m.freeze(freezeSwitchover)
 	m.actions.emit(HashState{For: HashPrepare})
+}
+
+// firstCandidate returns the highest-priority standby that the switchover has yet to try, or Nobody.
+func (m *Machine) firstCandidate(allowSlowDisk bool) Rank {
+	h, first := &m.switchover, Nobody
+	m.forEachPeer(func(r Rank, _ *peer) {
+		allowed := !h.tried.has(r) && r <= h.maxRank && (h.requestedTarget == Nobody || h.requestedTarget == r)
+		if first == Nobody && allowed && m.isSwitchoverCandidate(r) && (allowSlowDisk || !m.hasSlowDisk(r)) {
+			first = r
+		}
+	})
+	return first
+}
+
+func (m *Machine) isSwitchoverCandidate(r Rank) bool {
+	return m.canTakeOver(r) && m.outbound[r].synced && !m.peers[r].heartbeat.RecoveringFromPause
 }
 
 func (m *Machine) sendPrepare(hash uint64) {

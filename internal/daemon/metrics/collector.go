@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"holdfast/internal/base/membership"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
 	"holdfast/internal/storage/journal"
@@ -52,6 +53,7 @@ var (
 	journalSyncsDesc    = newDesc("journal_syncs_total", "Journal fsync calls.")
 	journalSyncTimeDesc = newDesc("journal_sync_seconds_total", "Total time spent in journal fsync calls.")
 	journalFailuresDesc = newDesc("journal_failures_total", "Failed or stalled journal writes.")
+	journalSlowDiskDesc = newDesc("journal_slow_disk", "1 if responses wait for the journal, and a write to it was slow in the last 10 s or is overdue, else 0.")
 	certExpiryDesc      = newDesc("certificate_expiry_timestamp_seconds", "Earliest expiry in the TLS certificate's chain, up to its root, in Unix time; absent without TLS.")
 	certWarningDesc     = newDesc("certificate_warning", "1 if peers may refuse the TLS certificate, or its files can't be used; absent without TLS.")
 	tokenAheadDesc      = newDesc("token_ahead_seconds", "By how much the fencing tokens are ahead of the clock that they follow.")
@@ -107,6 +109,7 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	out.emitJournal(c.journal)
 	_, cluster := c.node.Observe()
 	out.emitHealth(cluster)
+	out.gauge(journalSlowDiskDesc, oneIf(!cluster.Raft && cluster.Has(cluster.Observer, membership.SlowDisk)))
 	if c.certificate != nil {
 		cert := c.certificate()
 		out.gauge(certExpiryDesc, float64(cert.Expires.Unix()))

@@ -3,6 +3,7 @@ package nodetest
 
 import (
 	"sync"
+	"time"
 
 	"holdfast/internal/node"
 	"holdfast/internal/replica"
@@ -42,3 +43,6 @@ func (g *Gate) Invalidate() {}
 
 // SetLastNode does nothing.
 func (g *Gate) SetLastNode(bool) {}
+
+// SlowestCall reports a fast disk.
+func (g *Gate) SlowestCall() time.Duration { return 0 }

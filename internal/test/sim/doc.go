@@ -18,6 +18,7 @@
 //     lost. The end of a final extension counts as a release.
 //  9. The cluster version rises once every member has been upgraded, and not before. Afterwards no
 //     old node receives events.
+//  10. One slow disk does not stall a cluster of three or more nodes.
 //
 // A run is a function of its seed. A failing run is shrunk by omitting faults while it still fails,
 // and is then printed. Messages call the nodes n0, n1, … in order of priority, the clients c0, c1, …

@@ -24,6 +24,7 @@ var faultsByProfile = map[string]string{
 	"versions":     "upgrade upgrade upgrade rollback rollback crash cut isolate pair slow handoff",
 	"power":        "power power handoff drop jump",
 	"narrow":       "narrow active-narrow-kill active-narrow-kill active-narrow-twice crash handoff drop",
+	"slowdisk":     "slowdisk active-slowdisk active-slowdisk slowdisk-restart active-stall active-crash handoff drop",
 }
 
 // injectRandomFault injects one of the profile's faults.
@@ -101,6 +102,15 @@ func (s *simulation) injectFault(kind string) {
 		s.crashAheadOfSuccessor(p)
 		victim := s.randomNode()
 		s.afterRandomDelay(2*time.Second, fmt.Sprintf("crash n%d too", victim.rank), func() { s.crashIfUp(victim) })
+	case "slowdisk", "active-slowdisk":
+		s.slowDownDisk(p)
+		s.expectQuickService()
+	case "slowdisk-restart":
+		s.slowDownDisk(p)
+		s.shutDownAndRestart(p)
+		s.expectQuickService()
+	case "active-stall":
+		s.stallDiskBriefly(p)
 	case "active-snap-kill":
 		s.injectNetworkFault("snap", p)
 		s.crashActiveSoon()

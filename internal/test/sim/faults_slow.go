@@ -12,7 +12,7 @@ import (
 
 // slowProfiles gives the profiles with such faults, by the remainder of the seed. They take no
 // random draw, so that the other seeds keep their histories.
-var slowProfiles = map[uint64]string{5: "narrow"}
+var slowProfiles = map[uint64]string{5: "narrow", 9: "slowdisk"}
 
 func (s *simulation) hasSlowNodes() bool { return s.profile == slowProfiles[s.seed%11] }
 
@@ -52,4 +52,23 @@ func (s *simulation) submitBacklog(p *process, keys int, lease time.Duration) {
 		key := fmt.Appendf(nil, "%s/%d/%d", strings.Repeat("b", 120), s.world.now, i)
 		s.submit(p, locks.Command{Op: locks.OpAcquire, Key: key, Lease: lease})
 	}
+}
+
+// hungDisk is the delay of a disk that completes no write.
+const hungDisk = time.Hour
+
+// slowDownDisk makes p's disk the only slow one, until another takes its place.
+func (s *simulation) slowDownDisk(p *process) {
+	delays := []time.Duration{300 * time.Millisecond, 900 * time.Millisecond, 2 * time.Second, 4900 * time.Millisecond, 8 * time.Second, hungDisk}
+	clear(s.world.diskDelays[:])
+	s.world.diskDelays[p.rank] = delays[s.rand.IntN(len(delays))]
+	s.world.log("each fsync of n%d takes %v", p.rank, s.world.diskDelays[p.rank])
+}
+
+// stallDiskBriefly holds up p's writes for less than the failure-detection timeout.
+func (s *simulation) stallDiskBriefly(p *process) {
+	was := s.world.diskDelays[p.rank]
+	s.world.diskDelays[p.rank] = hungDisk
+	s.world.run(time.Duration(s.rand.IntN(900)) * time.Millisecond)
+	s.world.diskDelays[p.rank] = was
 }

@@ -22,7 +22,7 @@ import (
 //	go test -tags faults -run TestFaults -timeout 30m ./internal/test/sim
 func TestFaults(t *testing.T) {
 	runMutations(t, priorityMutations, "^TestSimulation$", "-seeds")
-	runMutations(t, slowMutations, "^TestLaggingSuccessor$", "-seeds")
+	runMutations(t, slowMutations, "^Test(LaggingSuccessor|SlowDisk)$", "-seeds")
 	runMutations(t, unlistedMutations, "^TestUnlistedMajority$", "-seeds")
 }
 

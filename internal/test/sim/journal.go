@@ -20,7 +20,19 @@ type simJournal struct {
 	snapshotComplete bool // nextFile has its last snapshot chunk
 	diskFull         bool // writes fail
 	isLastNode       bool
+	slowWrite        *slowWrite    // nil unless one is in flight
+	slowestEnded     time.Duration // the longest write that has ended since SlowestCall
 }
+
+// slowWrite is a write to a slow disk.
+type slowWrite struct {
+	startedAt time.Duration
+	entries   int  // how many of the unsynced entries it includes
+	stalled   bool // it has been reported as a failure
+}
+
+// stallTimeout is how long a write may take before the journal counts as failing.
+const stallTimeout = 5 * time.Second
 
 // journalFile is the durable part of a journal, which survives a crash.
 type journalFile struct {
@@ -85,17 +97,56 @@ func (j *simJournal) run(boot uint64) {
 		return
 	}
 	if !p.paused && !j.diskFull {
-		j.write()
+		j.advance()
 		p.finishStep()
 	}
 	p.world.after(time.Duration(p.world.rand.Int64N(int64(20*time.Millisecond))), func() { j.run(boot) })
 }
 
-func (j *simJournal) write() {
+func (j *simJournal) SlowestCall() time.Duration {
+	slowest := j.slowestEnded
+	j.slowestEnded = 0
+	if j.slowWrite != nil {
+		slowest = max(slowest, j.proc.world.now-j.slowWrite.startedAt)
+	}
+	return slowest
+}
+
+// advance writes at once or, on a slow disk, starts or continues a write.
+func (j *simJournal) advance() {
+	w := j.proc.world
+	needsFsync := len(j.unsynced) > 0 || (j.snapshotting && j.snapshotComplete)
+	switch {
+	case j.slowWrite != nil:
+		j.continueSlowWrite()
+	case needsFsync && w.diskDelays[j.proc.rank] > 0:
+		j.slowWrite = &slowWrite{startedAt: w.now, entries: len(j.unsynced)}
+	default:
+		j.write(len(j.unsynced))
+	}
+}
+
+func (j *simJournal) continueSlowWrite() {
+	p, write := j.proc, j.slowWrite
+	switch took := p.world.now - write.startedAt; {
+	case took >= p.world.diskDelays[p.rank]:
+		j.slowWrite, j.slowestEnded = nil, max(j.slowestEnded, took)
+		if write.stalled {
+			p.node.OnJournalError(nil)
+		}
+		j.write(min(write.entries, len(j.unsynced)))
+	case took >= stallTimeout && !write.stalled:
+		write.stalled = true
+		p.node.OnJournalError(errors.New("a write is blocked"))
+	}
+}
+
+// write makes that many entries durable, and takes the next step of a compaction.
+func (j *simJournal) write(entries int) {
 	p := j.proc
-	if j.appendable && len(j.unsynced) > 0 {
-		p.journalFile = journalFile{append(p.journalFile.entries, j.unsynced...), p.world.now, j.isLastNode}
-		j.unsynced = nil
+	if j.appendable && entries > 0 {
+		p.journalFile = journalFile{append(p.journalFile.entries, j.unsynced[:entries]...), p.world.now, j.isLastNode}
+		j.unsynced = j.unsynced[entries:]
 		p.node.OnDurable(lastPosition(p.journalFile.entries))
 	}
 	switch {
@@ -109,7 +160,7 @@ func (j *simJournal) write() {
 		p.node.OnDurable(lastPosition(p.journalFile.entries))
 	case j.snapshotting:
 		p.node.CaptureChunk(false)
-	case !j.appendable || p.world.rand.IntN(20) == 0:
+	case !j.appendable || (p.world.rand.IntN(20) == 0 && !p.world.neverCompacts):
 		p.node.CaptureChunk(true)
 	}
 }

@@ -29,6 +29,8 @@ type world struct {
 	bandwidth     map[[2]int]int                  // bytes of events and snapshots per second, on narrow paths
 	onSend        func(*process, replica.Message) // if set, sees every peer message
 
+	diskDelays [replica.MaxNodes]time.Duration // how long each node's fsync takes, if its disk is slow
+
 	keyUsages []keyUsage // how the clients use each key; nil in a scenario with its own clients
 
 	log            func(format string, args ...any)
@@ -37,6 +39,7 @@ type world struct {
 	keepsTokenMark bool // nodes keep the token high-water mark across restarts
 	largeSkews     bool // clocks may be far off, and may be set back
 	usesJournal    bool // nodes journal their state before they reply
+	neverCompacts  bool // journals are not rewritten at random, so an idle disk gets no writes
 }
 
 type scheduledEvent struct {

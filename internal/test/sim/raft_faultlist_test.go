@@ -55,7 +55,7 @@ var raftMutations = []mutation{
 	{"a checkpoint uses up the unapplied bytes", "quorum/propose.go", "p.unappliedChunkBytes += len(b.chunk)", "", 100},
 	{"a switchover waits for a slow disk", "quorum/transfer.go", "committed && e.hasSlowDisk()", "committed && false", 100},
 	{"a reply waits for the leader's disk", "quorum/propose.go", "<= e.hardState.GetCommit()", "<= e.commitIndex", 100},
-	{"failback ignores a slow disk", "quorum/diskhealth.go", "e.diskHealth.lastSlowWriteAt = e.now", "", 100},
+	{"failback ignores a slow disk", "replica/diskmeter.go", "d.lastSlowWriteAt = now", "", 100},
 	{"failback does not measure an idle disk", "quorum/diskhealth.go", " || e.awaitsFailback()", "", 100},
 	{"a failed failback is not counted", "replica/mesh_raft.go", "m.damping.recordFailback(m.now)", "", 100},
 	{"a leader resumes right after a stall", "quorum/disk.go", "e.now < e.disk.silentUntil || ", "", 100},

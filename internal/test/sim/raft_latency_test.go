@@ -127,7 +127,7 @@ var raftLatencyScenarios = map[string]func(*raftCluster){
 			c.expectReply(leader, acquireCommand(fmt.Sprint(c.now), 0, 0), locks.Granted)
 			c.run(400 * time.Millisecond)
 		}
-		warnings := strings.Count(strings.Join(c.trace, ""), "Raft log is slow")
+		warnings := strings.Count(strings.Join(c.trace, ""), "the disk is slow")
 		c.expect(reported() && c.nodes[1].node.Status().Quorum.SlowDisk && warnings == 1, "the leader sees the slow disk of n1: %v, after %d warnings; want the leader and n1 to report it, with 1 warning", reported(), warnings)
 		c.waitFor(15*time.Second, "the slow-disk report to clear", func() bool { return !reported() })
 	},

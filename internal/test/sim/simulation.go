@@ -56,7 +56,7 @@ func newSimulation(seed uint64) *simulation {
 		keyUsages: keyUsages[:],
 		log:       func(string, ...any) {}, usesJournal: s.profile == "journal" || s.profile == "power" || s.profile == "versions" && seed%2 == 0,
 	}
-	s.world.usesJournal = s.world.usesJournal || (s.hasSlowNodes() && seed%3 > 0)
+	s.world.usesJournal = s.world.usesJournal || s.profile == "slowdisk" || (s.profile == "narrow" && seed%3 > 0)
 	s.world.keepsTokenMark = s.world.usesJournal || s.profile == "restartall" || s.profile == "versions" || s.profile == "any" && seed%2 == 0
 	// If every node may restart without a disk, clocks only move forward: tokens could fall otherwise.
 	s.world.largeSkews = s.world.keepsTokenMark || s.profile != "any" && s.profile != "handoffcrash"
@@ -164,6 +164,7 @@ func (s *simulation) stopFaults() {
 	s.world.log("fault injection ends")
 	s.faultsEnded = true
 	s.world.healAll()
+	clear(s.world.diskDelays[:])
 	for _, p := range s.world.nodes {
 		if p.up && p.paused {
 			p.resume()
