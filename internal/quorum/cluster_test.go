@@ -19,6 +19,7 @@ type cluster struct {
 	*testing.T
 	now           replica.Time
 	nodes         []*testNode
+	replaced      []*testNode // further machines with the name of a node
 	links         map[replica.LinkID][2]*testNode
 	lastID        uint64   // last ID given to a link or a process start
 	pendingInputs []func() // inputs that are not delivered yet
@@ -37,7 +38,6 @@ type testNode struct {
 	table      counterState
 	exitAction replica.Exit
 	busyLinks  bool // they pull no bulk messages
-	fixedRanks bool // its hellos are those of a release that needs equal ranks
 
 	stored   Stored
 	slowDisk bool     // a write stays in unsynced until sync is called
@@ -110,7 +110,7 @@ func (c *cluster) startAll() {
 func (c *cluster) run(d time.Duration) {
 	for end := c.now.Add(d); c.now < end; {
 		c.now = c.now.Add(10 * time.Millisecond)
-		for _, n := range c.nodes {
+		for _, n := range slices.Concat(c.nodes, c.replaced) {
 			n.queueInput(replica.Tick{})
 		}
 		c.deliverAll()
@@ -147,7 +147,7 @@ func (n *testNode) start() {
 		c.Fatal(err)
 	}
 	for _, other := range c.nodes {
-		if other != n && other.Engine != nil {
+		if other.rank != n.rank && other.Engine != nil {
 			c.lastID++
 			id := replica.LinkID(c.lastID)
 			c.links[id] = [2]*testNode{n, other}
@@ -232,9 +232,6 @@ func (n *testNode) step(in replica.Input) {
 }
 
 func (n *testNode) transmit(a replica.Send) {
-	if hello, ok := a.Msg.(*replica.Hello); ok && n.fixedRanks {
-		hello.LocalRanks = false
-	}
 	if m := n.cluster.raftMessage(a.Msg); m != nil && n.cluster.dropMessage != nil && n.cluster.dropMessage(m) {
 		return
 	}

@@ -162,6 +162,7 @@ var stepRules = [...]func(*Engine){
 	(*Engine).propose,
 	(*Engine).driveTransfer,
 	(*Engine).drainRaft,
+	(*Engine).markReplacedPeers,
 	(*Engine).announce,
 	(*Engine).redirectClients,
 	(*Engine).resumeService,

@@ -167,22 +167,15 @@ func (e *Engine) CheckRemoval(name string) error {
 	case r == e.nodeCfg.Rank || (r != replica.Nobody && e.mesh.Alive(r)):
 		return fmt.Errorf("%q is running: stop it first", name)
 	}
-	return e.checkRankShift(r)
+	return nil
 }
 
-// checkRankShift returns an error if deleting the list's entry at rank r would change the rank of a
-// member, and a running member would refuse that. Stopped members do not count, so that two of them
-// cannot block each other's removal.
-func (e *Engine) checkRankShift(r replica.Rank) error {
-	names := e.nodeCfg.Names
-	isMember := func(name string) bool { return e.members.byName(name).id != 0 }
-	if r == replica.Nobody || !slices.ContainsFunc(names[r+1:], isMember) {
-		return nil
-	}
-	for i, name := range names {
-		if isMember(name) && e.mesh.NeedsEqualRanks(replica.Rank(i)) {
-			return fmt.Errorf("upgrade %q first: its release would refuse a HOLDFAST_PEERS without %q, which is not the last entry", name, names[r])
+// markReplacedPeers tells the mesh of each peer whose log belongs to no member, while its name does.
+// That is a replaced machine, which must not keep its successor out.
+func (e *Engine) markReplacedPeers() {
+	for r, p := range e.peers.byRank {
+		if p.hasLog && e.members.byID(p.Member).id == 0 && e.members.byName(e.nodeCfg.Names[r]).id != 0 {
+			e.mesh.MarkReplaced(replica.Rank(r), p.link)
 		}
 	}
-	return nil
 }

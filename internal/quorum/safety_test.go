@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -172,41 +171,6 @@ func TestRemovalLeavesThreeVotersBesidesLearners(t *testing.T) {
 	c.run(3 * time.Second)
 	if err := leader.CheckRemoval("n2"); err != nil {
 		t.Errorf("after its promotion: %v", err)
-	}
-}
-
-// Without the removed entry, the nodes after it have other ranks, which an older release refuses.
-func TestRemovalThatShiftsRanksWaitsForUpgrades(t *testing.T) {
-	for name, test := range map[string]struct {
-		old, stopped []int // the first stopped node is to be removed
-		refused      bool
-	}{
-		"an old node comes before it":    {old: []int{1}, stopped: []int{2}, refused: true},
-		"an old node comes after it":     {old: []int{4}, stopped: []int{2}, refused: true},
-		"it is the last":                 {old: []int{1}, stopped: []int{4}},
-		"only stopped nodes are old":     {old: []int{2, 3}, stopped: []int{2, 3}},
-		"no node runs the older release": {stopped: []int{2}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			c := newCluster(t)
-			c.addNode()
-			c.addNode()
-			for _, i := range test.old {
-				c.nodes[i].fixedRanks = true
-			}
-			c.startAll()
-			for _, i := range test.stopped {
-				c.nodes[i].stop()
-			}
-			c.run(3 * time.Second)
-			err := c.nodes[0].CheckRemoval(fmt.Sprint("n", test.stopped[0]))
-			if (err != nil) != test.refused {
-				t.Fatalf("got %v, want a refusal: %v", err, test.refused)
-			}
-			if err != nil && !strings.Contains(err.Error(), fmt.Sprintf(`upgrade "n%d" first`, test.old[0])) {
-				t.Errorf("the refusal does not name the old node: %v", err)
-			}
-		})
 	}
 }
 

@@ -24,7 +24,8 @@ type peer struct {
 	linkSince       Time // when the link was attached, or this node resumed from a pause
 	closedDuplicate bool // a second link was already closed in favor of this one
 
-	retiredLink LinkID // the link that RetiredLinks named last; 0 = none
+	retiredLink  LinkID // the link that RetiredLinks named last; 0 = none
+	replacedLink LinkID // the link that Mesh.MarkReplaced named last; 0 = none
 
 	lastHeardAt  Time // when it last echoed a new nonce
 	everHeard    bool
@@ -55,7 +56,8 @@ type peer struct {
 }
 
 // nameConflict is a new process that claims the name of a connected peer. It is refused if the
-// existing process answers a probe before the deadline, and replaces that process otherwise.
+// existing process answers a probe before the deadline, and replaces that process otherwise. It
+// also replaces a former Raft member.
 type nameConflict struct {
 	link       LinkID
 	hello      Hello
@@ -304,7 +306,7 @@ func (m *peerMesh) checkLinks() {
 		}
 		l := m.findLink(p.conflict.link)
 		switch {
-		case p.link == 0 || m.now >= p.conflict.deadline:
+		case p.link == 0 || p.link == p.replacedLink || m.now >= p.conflict.deadline:
 			h := p.conflict.hello
 			m.replacePeer(l, &h)
 		case p.echoedNonce >= p.conflict.probeNonce:

@@ -114,6 +114,9 @@ func (m *Mesh) Eligible(r Rank) bool {
 // SetCluster sets the cluster ID. From then on a hello with another is refused.
 func (m *Mesh) SetCluster(id uint64) { m.clusterID = id }
 
+// MarkReplaced makes the process on that link yield the peer's name to any other that claims it.
+func (m *Mesh) MarkReplaced(r Rank, link LinkID) { m.peers[r].replacedLink = link }
+
 // Disconnect closes the link to a peer.
 func (m *Mesh) Disconnect(r Rank, why string) { m.closeLink(m.Link(r), why) }
 

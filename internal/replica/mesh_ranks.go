@@ -16,7 +16,7 @@ import (
 // orderConflict returns why the sender of a Hello and this node cannot work with their two lists, or "".
 // Each list must contain the sender.
 func (m *peerMesh) orderConflict(h *Hello) string {
-	if m.raftMode && h.LocalRanks {
+	if m.raftMode {
 		return m.precedenceConflict(h)
 	}
 	for i, name := range h.Names {
@@ -57,10 +57,6 @@ func (m *peerMesh) translateRanks(h *Heartbeat, senderNames []string) {
 	}
 	h.Active, h.AlivePeers = active, alivePeers
 }
-
-// NeedsEqualRanks reports whether a peer is alive and runs a release that refuses a list in which a
-// node has another rank.
-func (m *Mesh) NeedsEqualRanks(r Rank) bool { return m.isAlive(r) && !m.peers[r].hello.LocalRanks }
 
 // FirstListedBy returns the first name in the list of a peer, which must be alive.
 func (m *Mesh) FirstListedBy(r Rank) string { return m.peers[r].hello.Names[0] }
