@@ -178,3 +178,18 @@ func TestFullDiskWithJournalInterval(t *testing.T) {
 	d.waitForExit(t)
 	assertAllHeld(t, startProcess(t, vars...), granted)
 }
+
+// The journal of a node with few locks is compacted before it has filled the disk.
+func TestJournalFitsASmallDisk(t *testing.T) {
+	t.Parallel()
+	vars := []string{"HOLDFAST_DATA_DIR=" + filepath.Join(mountSmallDisk(t, "512k"), "data")}
+	d := startProcess(t, vars...)
+	c := harness.Dial(t, d.nativeAddr, "")
+	granted := map[string]uint64{"kept": c.MustAcquire("kept", time.Hour)}
+	key := strings.Repeat("x", 1000)
+	for range 1500 {
+		c.Do(wire.Request{Op: wire.OpRelease, Key: []byte(key), Token: c.MustAcquire(key, time.Hour)})
+	}
+	d.process.Kill()
+	assertAllHeld(t, startProcess(t, vars...), granted)
+}

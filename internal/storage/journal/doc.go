@@ -5,10 +5,10 @@
 // # Compaction
 //
 // The journal is one file: a snapshot, followed by the entries appended since. When those entries
-// have outgrown the snapshot, a new file is written beside it. The Owner supplies a snapshot chunk
-// by chunk, and entries appended meanwhile go to both files. Once the new file is complete and
-// fsynced, it is renamed over the old one. So a crash at any time leaves one complete file, and
-// appends do not wait for the snapshot to finish.
+// have outgrown the snapshot, or space is getting short, a new file is written beside it. The Owner
+// supplies a snapshot chunk by chunk, and entries appended meanwhile go to both files. Once the new
+// file is complete and fsynced, it is renamed over the old one. So a crash at any time leaves one
+// complete file, and appends do not wait for the snapshot to finish.
 //
 // A new file is also written at every start and after every error. Nothing is ever appended to a
 // file after a failed write or fsync, because a later fsync may succeed without making the earlier
