@@ -5,6 +5,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -46,6 +47,53 @@ func TestUnusableDefaultDirectoryStopsTheStart(t *testing.T) {
 	}
 	startProcess(t, append(vars, "HOLDFAST_JOURNAL=off")...)
 	startProcess(t, append(fixedPorts(t, home), "HOLDFAST_DATA_DIR="+t.TempDir())...)
+}
+
+// Where a start advises HOLDFAST_JOURNAL=off, that works, although the first attempt has left a directory.
+func TestJournalOffDoesWithoutAnUnusableDefaultDirectory(t *testing.T) {
+	for _, unusable := range []string{"lock", "token-mark.new"} { // as without file locks, and if the mark cannot be stored
+		t.Run(unusable, func(t *testing.T) {
+			dir := t.TempDir()
+			if err := os.MkdirAll(filepath.Join(dir, unusable, "in the way"), 0o700); err != nil {
+				t.Fatal(err)
+			}
+			vars := append(fixedPorts(t, t.TempDir()), "STATE_DIRECTORY="+dir)
+			off := append(slices.Clone(vars), "HOLDFAST_JOURNAL=off")
+			wantRefusal := func(advice string, vars ...string) {
+				t.Helper()
+				if code, _, stderr := runCommand(t, []string{"--check-config"}, vars...); code == exitOK || !strings.Contains(stderr, advice) {
+					t.Errorf("exit code %d, want %q in: %s", code, advice, stderr)
+				}
+			}
+			wantRefusal("HOLDFAST_JOURNAL=off", vars...)
+			wantRefusal(unusable, append(off, "HOLDFAST_DATA_DIR="+dir)...)
+			if code, _, stderr := runCommand(t, []string{"--check-config"}, off...); code != exitOK {
+				t.Errorf("exit code %d: %s", code, stderr)
+			}
+			d := startProcess(t, off...)
+			harness.Dial(t, d.nativeAddr, "").MustAcquire("job", time.Hour)
+			d.process.Stop()
+			if log := d.log.Text(); !strings.Contains(log, "running without the default data directory") || strings.Contains(log, `"data_dir":"`+dir) {
+				t.Errorf("the log does not say that there is no data directory:\n%s", log)
+			}
+
+			// A journal that stayed there would bring back released locks later.
+			if err := os.WriteFile(filepath.Join(dir, "journal"), nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			wantRefusal("move its files", vars...)
+			wantRefusal("move its files", off...)
+		})
+	}
+}
+
+func TestJournalOffStillRefusesADefaultDirectoryInUse(t *testing.T) {
+	dir := "STATE_DIRECTORY=" + t.TempDir()
+	startProcess(t, append(fixedPorts(t, t.TempDir()), dir, "HOLDFAST_JOURNAL=off")...)
+	second := launchProcess(t, append(fixedPorts(t, t.TempDir()), dir, "HOLDFAST_JOURNAL=off")...)
+	if code := second.waitForExit(t); code != exitFailed || !strings.Contains(second.log.Text(), "stop that process") {
+		t.Errorf("exit code %d:\n%s", code, second.log.Text())
+	}
 }
 
 func TestCheckConfigCreatesNoDefaultDirectory(t *testing.T) {

@@ -44,6 +44,10 @@ func CheckDataDir(s *config.Settings, logs *logging.Logger) error {
 		return dir, 0, tokenmark.Check(path)
 	}
 	defer d.closeAll()
+	return d.withOptionalDataDir(d.checkDataDir)
+}
+
+func (d *Daemon) checkDataDir() error {
 	cfg, err := d.openDataDir()
 	if err != nil {
 		return err
