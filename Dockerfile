@@ -19,7 +19,7 @@ RUN go mod download && \
         github.com/prometheus/client_golang/prometheus/promhttp github.com/gdamore/tcell/v3 github.com/yuin/gopher-lua
 COPY . .
 ARG VERSION=v0.4.0-dev
-RUN mkdir -p /out/bin /out/data /out/licenses && \
+RUN mkdir -p /out/bin /out/volume /out/licenses && mkdir -m 775 /out/volume/data && \
     cp LICENSE /out/licenses/ && \
     CGO_ENABLED=0 go run -trimpath tools/packages/notices/main.go >/out/licenses/THIRD-PARTY-NOTICES && \
     CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/bin/holdfastd ./cmd/server && \
@@ -36,8 +36,9 @@ LABEL org.opencontainers.image.title="Holdfast" \
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build /out/bin/ /bin/
 COPY --from=build /out/licenses/ /licenses/
-# A volume mounted here belongs to the user below.
-COPY --from=build --chown=65532:65532 /out/data /data
+# A new volume at /data is writable for the user below, and for any other in group 0. COPY keeps the mode
+# of a directory only if it copies its parent.
+COPY --from=build --chown=65532:0 /out/volume/ /
 VOLUME /data
 # These change only defaults, so a --config file still applies: listen on every interface, and keep the locks in /data.
 ENV _HOLDFAST_IMAGE=1 STATE_DIRECTORY=/data

@@ -183,6 +183,24 @@ func TestImageWithoutConfiguration(t *testing.T) {
 	docker(t, "exec", start("--volumes-from", id), "/bin/holdfast", "release", "job", token)
 }
 
+// OpenShift runs an image as an arbitrary user in group 0.
+func TestImageUnderAnotherUser(t *testing.T) {
+	t.Parallel()
+	requireImage(t)
+	id := docker(t, "run", "-d", "--read-only", "--network=none", "--user", "1000680000:0", imageName, allowAnonymous)
+	t.Cleanup(func() { docker(t, "rm", "-f", "-v", id) })
+	awaitHealthy(t, id)
+	token := docker(t, "exec", id, "/bin/holdfast", "acquire", "job", "--lease", "1h")
+	docker(t, "restart", "-t", "0", id)
+	awaitHealthy(t, id)
+	docker(t, "exec", id, "/bin/holdfast", "release", "job", token)
+
+	out, err := outputWithin(testTimeout, exec.Command("docker", "run", "--rm", "--network=none", "--user", "1000:1000", imageName, allowAnonymous))
+	if err == nil || !strings.Contains(out, "permission denied") {
+		t.Errorf("a user outside group 0 must not be able to write /data, but got %v:\n%s", err, out)
+	}
+}
+
 func TestImageDoesNotOverrideAConfigFile(t *testing.T) {
 	t.Parallel()
 	requireImage(t)

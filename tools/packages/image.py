@@ -49,7 +49,9 @@ def _image(release: Release, platform: Platform) -> bytes:
         **platform.programs("out/bin/"),
         **platform.licences("out/licenses/"),
     })
-    (context / "out/data").mkdir()
+    data = context / "out/volume/data"
+    data.mkdir(parents=True)
+    data.chmod(0o775)
     labels = [f"--label=org.opencontainers.image.source={release.names.url}"] if release.names.url else []
     subprocess.run([
         *buildah(storage), "build", "--quiet", "--isolation=chroot", "--network=host", f"--platform=linux/{platform.arch}",

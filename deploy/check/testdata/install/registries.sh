@@ -102,7 +102,7 @@ from_image() {
         go version -m "$("${buildah[@]}" mount "$arch")/bin/holdfastd" | grep "GOARCH=$arch"
         "${buildah[@]}" inspect --format '{{.Docker.Config.Healthcheck.Test}}' "$arch" | grep healthcheck
     done
-    local run=(chroot --userspec=65532:65532 "$("${buildah[@]}" mount "$(go env GOARCH)")")
+    local run=(chroot --userspec=1000680000:0 "$("${buildah[@]}" mount "$(go env GOARCH)")")
     STATE_DIRECTORY=/data "${run[@]}" /bin/holdfastd &>holdfastd.log &
     await_port 7620
     "${run[@]}" /bin/holdfast acquire image --lease 30s
