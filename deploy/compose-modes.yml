@@ -3,7 +3,7 @@
 services:
   priority:
     environment:
-      HOLDFAST_JOURNAL: ${HOLDFAST_JOURNAL:-always} # the default, but not that of 0.2.6 after a rollback
+      HOLDFAST_JOURNAL: ${HOLDFAST_JOURNAL:-} # Raft mode refuses it
   raft:
     environment:
       HOLDFAST_CLUSTER_MODE: raft

@@ -30,7 +30,6 @@ x-settings: &settings
   # The host cannot reach the names that redirects lead to, so standbys pass everything on: any one port is enough.
   HOLDFAST_NATIVE_STANDBY: ${HOLDFAST_NATIVE_STANDBY:-forward} # redirect fails over faster if clients list all nodes
   HOLDFAST_HTTP_STANDBY: forward
-  HOLDFAST_DATA_DIR: /data # the default, but not that of 0.2.6 after a rollback
   # Without a token, anyone who can connect can take and release locks. The ports below are published on loopback only.
   HOLDFAST_ALLOW_ANONYMOUS: "true"
   HOLDFAST_AUTH_TOKEN: ${HOLDFAST_AUTH_TOKEN:-}

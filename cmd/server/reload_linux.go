@@ -91,7 +91,7 @@ func requestReload() (exitCode int, err error) {
 		if err := syscall.Kill(pid, syscall.SIGHUP); err != nil {
 			return exitFailed, fmt.Errorf("signal process %d: %w", pid, err)
 		}
-		return exitFailed, fmt.Errorf("sent SIGHUP, but the node cannot report the result, as before 0.3.0: read its log, or restart it (%w)", err)
+		return exitFailed, fmt.Errorf("sent SIGHUP, but the node cannot report the result: read its log, or restart it (%w)", err)
 	}
 	defer nc.Close()
 	nc.SetDeadline(time.Now().Add(reloadTimeout))

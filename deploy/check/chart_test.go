@@ -75,15 +75,14 @@ func TestChartSettings(t *testing.T) {
 		{"", "ADVERTISE_HTTP", "http://" + host + ":7621"},
 		{"tls.existingSecret=certs", "ADVERTISE_NATIVE", host + ":7620"},
 		{"tls.existingSecret=certs", "ADVERTISE_HTTP", "https://" + host + ":7621"},
-		{"tls.namespacedNames=false", "ADVERTISE_HTTP", "http://" + host + ":7621"}, // as --reuse-values passes it on from 0.2.6
+		{"tls.namespacedNames=false", "ADVERTISE_HTTP", "http://" + host + ":7621"}, // as --reuse-values passes it on
 		{"env.HOLDFAST_NATIVE_ADDR=[::]:7000", "ADVERTISE_NATIVE", host + ":7000"},
 		{"env.HOLDFAST_ADVERTISE_NATIVE=mine", "ADVERTISE_NATIVE", "mine"},
 		{"env.HOLDFAST_ADVERTISE_HTTP=mine", "ADVERTISE_HTTP", "mine"},
 		{"", "AUTO_RELOAD", "true"},
 		{"env.HOLDFAST_AUTO_RELOAD=", "AUTO_RELOAD", ""},
-		{"mode=priority", "JOURNAL", "always"}, // 0.2.6 would set the journal aside after a rollback
+		{"mode=priority", "JOURNAL", ""},
 		{"mode=priority,env.HOLDFAST_JOURNAL=interval", "JOURNAL", "interval"},
-		{"mode=priority,env.HOLDFAST_JOURNAL=", "JOURNAL", "always"},
 		{"mode=raft", "JOURNAL", ""},
 		// Another value would discard the stored cluster ID.
 		{"mode=priority,peers=2,replicas=2", "PEERS", "holdfast-0=http://holdfast-0.holdfast-nodes:7621,holdfast-1=http://holdfast-1.holdfast-nodes:7621"},

@@ -26,17 +26,14 @@ func loadCompose(t *testing.T, env ...string) *types.Project {
 	return project
 }
 
-// 0.2.6 sets a journal aside unless it is told to use one, and Raft mode refuses that setting.
-func TestComposeNamesTheJournalInPriorityMode(t *testing.T) {
-	for variable, want := range map[string]string{
-		"HOLDFAST_CLUSTER_MODE=":         "always",
-		"HOLDFAST_CLUSTER_MODE=priority": "always",
-		"HOLDFAST_CLUSTER_MODE=raft":     "",
-		"HOLDFAST_JOURNAL=interval":      "interval",
+// Raft mode refuses that setting.
+func TestComposePassesTheJournalOnInPriorityMode(t *testing.T) {
+	for mode, want := range map[string]string{
+		"": "interval", "priority": "interval", "raft": "",
 	} {
-		for i, env := range composeNodes(t, variable) {
+		for i, env := range composeNodes(t, "HOLDFAST_CLUSTER_MODE="+mode, "HOLDFAST_JOURNAL=interval") {
 			if got := env["HOLDFAST_JOURNAL"]; got != want {
-				t.Errorf("%s: node %d has the journal %q, want %q", variable, i+1, got, want)
+				t.Errorf("mode %q: node %d has the journal %q, want %q", mode, i+1, got, want)
 			}
 		}
 	}

@@ -112,7 +112,6 @@ spec:
             - {name: HOLDFAST_AUTH_TOKEN_FILE, value: /etc/holdfast/auth-token}
             - {name: HOLDFAST_AUTO_RELOAD, value: "true"} # the image cannot send SIGHUP
             - {name: HOLDFAST_DATA_DIR, value: /data/holdfast}
-            - {name: HOLDFAST_JOURNAL, value: always} # the default, but not that of 0.2.6 after a rollback
             - {name: HOLDFAST_START_GRACE, value: 45s} # DNS
             - {name: HOLDFAST_TAKEBACK_DELAY, value: 45s} # DNS
             # A service in front knows nothing of roles, and not every HTTP client follows a redirect.

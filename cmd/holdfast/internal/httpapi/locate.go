@@ -99,7 +99,7 @@ func (c *Client) fetchViewOf(ctx context.Context, base url.URL, name string) (*N
 	defer cancel()
 	nv := &NodeView{Base: base}
 	at := &NodeView{Base: base, Name: name}
-	err := c.GetFrom(ctx, at, "/v1/cluster?conditions=1", &nv.View) // 0.2.6 needs the parameter
+	err := c.GetFrom(ctx, at, "/v1/cluster", &nv.View)
 	if err != nil {
 		return nil, err
 	}
@@ -120,8 +120,7 @@ func (c *Client) FetchCertificateWarning(ctx context.Context, at *NodeView) stri
 	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
 	defer cancel()
 	var node Node
-	// 0.2.6 needs the parameter.
-	if c.GetFrom(ctx, at, "/v1/node?certificate_warning=1", &node) != nil || node.Name != at.Name { // a proxy may choose another node
+	if c.GetFrom(ctx, at, "/v1/node", &node) != nil || node.Name != at.Name { // a proxy may choose another node
 		return ""
 	}
 	return node.CertificateWarning
@@ -137,8 +136,7 @@ const (
 // request fails.
 func (c *Client) FetchHistoryCopy(ctx context.Context, at *NodeView) string {
 	var node Node
-	// 0.2.6 needs the parameter.
-	if c.GetFrom(ctx, at, "/v1/node?history_copy=1", &node) != nil || node.Name != at.Name { // a proxy may choose another node
+	if c.GetFrom(ctx, at, "/v1/node", &node) != nil || node.Name != at.Name { // a proxy may choose another node
 		return ""
 	}
 	return node.HistoryCopy

@@ -3,7 +3,6 @@ package rollout
 import (
 	"fmt"
 	"slices"
-	"strings"
 )
 
 // minVoters is how many voters must remain in a Raft cluster.
@@ -14,7 +13,7 @@ type memberChange struct {
 	dead, live []string
 	// interim are the nodes until then. They list those that have not left, or both sides would refuse each other.
 	interim []Config
-	// rollsFirst is set if the new nodes must join, or the package be installed, before any can leave.
+	// rollsFirst is set if the new nodes must join before any can leave.
 	rollsFirst bool
 }
 
@@ -79,11 +78,6 @@ func (p *planner) newMemberChange() (c memberChange, err error) {
 		return c, nil
 	}
 	members := slices.DeleteFunc(slices.Clone(p.Folder.Peers()), func(peer Peer) bool { return !p.isMember(peer.Name) })
-	if !keepsPositions(p.currentPeers(), members) {
-		if c.rollsFirst, err = p.needsUpgrade(members); err != nil {
-			return c, err
-		}
-	}
 	if len(members) >= minVoters {
 		c.interim = slices.DeleteFunc(c.interim, func(want Config) bool { return !members.Has(want.Name()) && !p.Machines[want.Name()].Running })
 		return c, nil
@@ -116,19 +110,6 @@ func (p *planner) interimPeers() Peers {
 		return append(peers, added...)
 	}
 	return peers
-}
-
-// needsUpgrade reports whether a member runs a release that can drop only the end of its list.
-func (p *planner) needsUpgrade(members Peers) (needed bool, err error) {
-	for _, peer := range members {
-		if version := p.View.node(peer.Name).Version; strings.HasPrefix(strings.TrimPrefix(version, "v"), "0.2.") {
-			if m := p.Machines[peer.Name]; m.Packaged == 0 && !m.NeedsRestart {
-				return false, fmt.Errorf("%s runs %s, which can remove only the last nodes of the list; add --package to upgrade first", peer.Name, version)
-			}
-			needed = true
-		}
-	}
-	return needed, nil
 }
 
 // retire takes the named nodes out of the cluster, one after the other.

@@ -12,7 +12,6 @@ const three, four, five = "a b c", "a b c d", "a b c d e"
 
 func TestPlans(t *testing.T) {
 	setting := func(c *cluster) { c.set("HOLDFAST_UI", "off") }
-	old := func(c *cluster) { c.view(five, func(n *NodeView) { n.Version = "v0.2.6" }) }
 	for _, test := range []struct {
 		name, nodes string
 		change      func(*cluster)
@@ -109,9 +108,7 @@ func TestPlans(t *testing.T) {
 		{"a removal and a new node", four, func(c *cluster) { c.list("a c d e") }, "stop b?, remove b, restart d?, restart c?, restart a?, start e"},
 		{"three voters must remain", three, func(c *cluster) { c.list("a c d") },
 			"restart b?[abcd], restart c?[abcd], restart a?[abcd], start d[abcd], stop b?, remove b, restart d?, restart c?, restart a?"},
-		{"the upgrade comes before the removal", four, func(c *cluster) { old(c); c.list("a c d"); c.machine("a c d", func(m *Machine) { m.Packaged = 4 }) },
-			"restart d?+[abcd], restart c?+[abcd], restart a?+[abcd], stop b?, remove b, restart d?, restart c?, restart a?"},
-		{"the last node needs none", four, func(c *cluster) { old(c); c.list(three) }, "stop d?, remove d, restart c?, restart b?, restart a?"},
+		{"the removal of the last node", four, func(c *cluster) { c.list(three) }, "stop d?, remove d, restart c?, restart b?, restart a?"},
 		{"a removal in priority mode", four, func(c *cluster) { c.list(three); c.usePriorityMode() }, "stop d?, restart c?, restart b?, restart a?"},
 
 		{"starts in priority mode", three, func(c *cluster) { c.usePriorityMode(); c.stop("b"); c.wipe("c") }, "start b>, wait b, start c>"},
@@ -200,7 +197,6 @@ func TestRefusals(t *testing.T) {
 		{three, func(c *cluster) { c.usePriorityMode(); c.wipe(three); c.View = nil }, "have lost their locks"},
 
 		{three, func(c *cluster) { c.list("a c d"); c.kill("b") }, "--add b=HOST, and order HOLDFAST_PEERS as a, b, c"},
-		{four, func(c *cluster) { c.list("a c d"); c.view("d", func(n *NodeView) { n.Version = "v0.2.6" }) }, "d runs v0.2.6"},
 
 		{three, func(c *cluster) {
 			otherCopy(c)

@@ -65,7 +65,7 @@ type View struct {
 
 // NodeView is a node in a View.
 type NodeView struct {
-	Name, Role, Version    string
+	Name, Role             string
 	Alive, Answers, Synced bool
 }
 

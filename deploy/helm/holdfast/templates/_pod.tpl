@@ -81,9 +81,6 @@ spec:
         {{- if eq .Values.mode "raft" }}
         - {name: HOLDFAST_CLUSTER_MODE, value: raft}
         {{- else }}
-        {{- if not $env.HOLDFAST_JOURNAL }}
-        - {name: HOLDFAST_JOURNAL, value: always} # the default, but not that of 0.2.6 after a rollback
-        {{- end }}
         - {name: HOLDFAST_START_GRACE, value: {{ .Values.dnsDelaySeconds }}s} # DNS
         {{- end }}
         - {name: HOLDFAST_TAKEBACK_DELAY, value: {{ .Values.dnsDelaySeconds }}s} # DNS
