@@ -20,6 +20,8 @@ type NodeView struct {
 	Name string
 	Role string
 	View membership.View // the cluster as this node sees it
+
+	receivedAt time.Time
 }
 
 // IsActive reports whether the node is the active one. During its drain delay, the active node has
@@ -103,6 +105,7 @@ func (c *Client) fetchViewOf(ctx context.Context, base url.URL, name string) (*N
 	if err != nil {
 		return nil, err
 	}
+	nv.receivedAt = time.Now()
 	if !c.listsUnconfigured(&nv.View) || c.refreshClusterID(ctx, base) == nil { // otherwise the addresses could not be checked
 		c.LearnAddresses(&nv.View)
 	}

@@ -31,6 +31,10 @@ type Survey struct {
 // delay. They are still asked, because one that is only cut off from its peers may be active too.
 const downGrace = 500 * time.Millisecond
 
+// maxViewAge is how old a view may be at the end of a survey. It is below the default failure-detection
+// timeout, and above downGrace.
+const maxViewAge = 750 * time.Millisecond
+
 // ViewOf returns the view of the named node, or nil if it did not respond.
 func (s *Survey) ViewOf(name string) *NodeView {
 	for _, nv := range s.views {
@@ -90,6 +94,9 @@ func (c *Client) SurveyWithin(ctx context.Context, timeout time.Duration) (*Surv
 			failed[base] = err
 		}
 	}
+	if err := s.refresh(ctx, c, failed); err != nil {
+		return nil, err
+	}
 	for _, nv := range s.views {
 		if s.Best == nil || nv.isMoreAuthoritativeThan(s.Best) {
 			s.Best = nv
@@ -101,6 +108,43 @@ func (c *Client) SurveyWithin(ctx context.Context, timeout time.Duration) (*Surv
 		}
 	}
 	return s, nil
+}
+
+// refresh replaces the views that are outdated, as after the wait for a hung node. A node that no longer
+// responds is dropped, and the wait for it may outdate the others once more.
+func (s *Survey) refresh(ctx context.Context, c *Client, failed map[url.URL]error) error {
+	for hasDropped := true; hasDropped; {
+		old := s.views
+		found, errs := s.fetchOutdated(ctx, c)
+		s.views = nil
+		for i, nv := range found {
+			if errs[i] != nil {
+				failed[old[i].Base] = errs[i]
+			} else if s.ViewOf(nv.Name) == nil {
+				s.views = append(s.views, nv)
+			}
+		}
+		if len(s.views) == 0 {
+			return &NoActiveError{Errs: errs}
+		}
+		hasDropped = len(s.views) < len(old)
+	}
+	return nil
+}
+
+// fetchOutdated returns the views, with a new one or an error for each that is outdated.
+func (s *Survey) fetchOutdated(ctx context.Context, c *Client) ([]*NodeView, []error) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	found, errs := slices.Clone(s.views), make([]error, len(s.views))
+	var wg sync.WaitGroup
+	for i, nv := range s.views {
+		if time.Since(nv.receivedAt) > maxViewAge {
+			wg.Go(func() { found[i], errs[i] = c.fetchViewOf(ctx, nv.Base, nv.Name) })
+		}
+	}
+	wg.Wait()
+	return found, errs
 }
 
 // fetchViews concurrently adds the views of the nodes at bases, and returns the errors by address.

@@ -2,12 +2,17 @@ package httpapi
 
 import (
 	"cmp"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"holdfast/internal/base/membership"
 )
 
 // delayedNodes is a transport to the nodes n1 and n2, each of which responds after a delay.
@@ -47,7 +52,7 @@ func TestSurveyWaitsBrieflyForANodeThatIsDown(t *testing.T) {
 	}{
 		"hung":                          {"active", false, 0, time.Hour, 500 * ms, false},
 		"cut off from its peer only":    {"active", false, 0, 400 * ms, 400 * ms, true},
-		"cut off, and the link is slow": {"active", false, 1000 * ms, 2200 * ms, 2200 * ms, true},
+		"cut off, and the link is slow": {"active", false, 1000 * ms, 2200 * ms, 3200 * ms, true}, // n1 is asked again
 		"slow but alive":                {"active", true, 0, 4000 * ms, 4000 * ms, true},
 		"down for a standby only":       {"standby", false, 0, 4000 * ms, 4000 * ms, true},
 	} {
@@ -105,4 +110,67 @@ func TestSurveyThroughAStandbyWaitsBrieflyForANodeThatIsDown(t *testing.T) {
 			t.Errorf("took %v, with the view of %s", took, survey.Best.Name)
 		}
 	})
+}
+
+// hangingNodes is a cluster whose nodes stop responding at the given times. n1 is active, and notices after a second.
+type hangingNodes map[string]time.Time
+
+func (h hangingNodes) RoundTrip(r *http.Request) (*http.Response, error) {
+	if !time.Now().Before(h[r.URL.Hostname()]) {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	}
+	var view membership.View
+	for _, name := range []string{"n1", "n2", "n3"} {
+		peer := membership.Peer{Name: name, Self: name == r.URL.Hostname(), Role: "standby", Alive: time.Since(h[name]) < time.Second}
+		peer.Addresses.HTTP = []string{"http://" + name + ":7621"}
+		if name == "n1" {
+			peer.Role = "active"
+		}
+		view.Nodes = append(view.Nodes, peer)
+	}
+	recorder := httptest.NewRecorder()
+	text, err := json.Marshal(view)
+	writeJSON(recorder, string(text))
+	response := recorder.Result()
+	response.Request = r
+	return response, err
+}
+
+func TestSurveyEndsWithViewsFromAfterItsWait(t *testing.T) {
+	const never = time.Hour
+	for name, tt := range map[string]struct {
+		n1, n2    time.Duration // when they hang; n3 has just done so
+		wantAlive string
+	}{
+		"one node hangs":        {never, never, "n1 n2 "},
+		"a second in that wait": {never, time.Second, "n1 "},
+		"all of them":           {time.Second, time.Second, ""},
+	} {
+		for _, bases := range [][]string{{"http://n1:7621", "http://n2:7621", "http://n3:7621"}, {"http://n1:7621"}} {
+			synctest.Test(t, func(t *testing.T) {
+				c, now := newTestClient(t, 0, bases...), time.Now()
+				c.http.Transport = hangingNodes{"n1": now.Add(tt.n1), "n2": now.Add(tt.n2), "n3": now}
+				survey, err := c.Survey(t.Context())
+				if tt.wantAlive == "" {
+					if _, noActive := errors.AsType[*NoActiveError](err); !noActive {
+						t.Errorf("%s, with %v: got %v", name, bases, err)
+					}
+					return
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+				var alive strings.Builder
+				for _, node := range survey.Best.View.Nodes {
+					if node.Alive {
+						alive.WriteString(node.Name + " ")
+					}
+				}
+				if alive.String() != tt.wantAlive || len(survey.Failures) > 0 {
+					t.Errorf("%s, with %v: %q are alive, want %q; failures: %v", name, bases, &alive, tt.wantAlive, survey.Failures)
+				}
+			})
+		}
+	}
 }
