@@ -36,7 +36,7 @@ func newCluster(names string) *cluster {
 	c.View.Version.InForce = 4
 	for name := range strings.FieldsSeq(names) {
 		c.Machines[name] = Machine{Config: configOf(name, names), Revision: c.Folder.Revisions[0], HasLog: true, Running: true, Enabled: true, Installed: 4}
-		c.View.Nodes = append(c.View.Nodes, NodeView{Name: name, Role: "standby", Version: "v0.3.0", Alive: true, Answers: true, Synced: true})
+		c.View.Nodes = append(c.View.Nodes, NodeView{Name: name, Role: "standby", Alive: true, Answers: true, Synced: true})
 		c.View.Raft.Members = append(c.View.Raft.Members, Member{name, true, true})
 	}
 	c.View.Active = c.View.Nodes[0].Name
