@@ -36,13 +36,14 @@ func (c *counters) recordWait(r *locks.Reply) {
 	}
 }
 
-// countGrantEnd counts an expired or superseded grant.
-func (c *counters) countGrantEnd(reason locks.Reason) {
-	switch reason {
-	case locks.ByExpiry:
-		c.expiries++
-	case locks.BySupersede:
-		c.superseded++
+// countGrantEndLocked counts an expired grant, or one that a split brain has superseded. Only the node that
+// merges can tell that from the unanswered end of a grant on a node that has crashed.
+func (n *Node) countGrantEndLocked(reason locks.Reason) {
+	switch merger := n.merge.merger; {
+	case reason == locks.ByExpiry:
+		n.counters.expiries++
+	case reason == locks.BySupersede && merger != nil && !merger.IsUnanswered():
+		n.counters.superseded++
 	}
 }
 

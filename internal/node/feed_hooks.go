@@ -87,7 +87,7 @@ func (n *Node) feedEndLocked(now locks.Time, ev *locks.Event, watched bool) {
 		return
 	}
 	if spec, ok := endNotices[ev.Reason]; ok {
-		n.counters.countGrantEnd(ev.Reason)
+		n.countGrantEndLocked(ev.Reason)
 		kept := n.feed.Add(n.clock.eventTime(now), feed.Notice{Type: spec.notice, Token: ev.Token, Owner: ev.Origin.Owner}, ev.Key)
 		if kept || spec.level == slog.LevelDebug { // the feed's rate limit also bounds logging under the mutex
 			n.logGrantLocked(spec.level, spec.msg, spec.notice.String(), ev.Key, ev.Token, ev.Origin)

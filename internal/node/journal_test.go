@@ -53,6 +53,8 @@ func (j *memJournal) AppendChunk(now replica.Time, at replica.Position, head, ru
 
 func (j *memJournal) SetLastNode(bool) {}
 
+func (j *memJournal) SetAwaitsStandby(bool) {}
+
 func (j *memJournal) SlowestCall() time.Duration {
 	j.mu.Lock()
 	defer j.mu.Unlock()

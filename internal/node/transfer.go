@@ -26,7 +26,10 @@ func (n *Node) encodeChunkLocked(now locks.Time, cursor uint64) (run []byte, nex
 func (n *Node) takeSnapshotLocked(now locks.Time, a replica.TakeSnapshot) {
 	fx := n.getEffects()
 	take := n.table.Snapshot
-	if a.Offer {
+	switch {
+	case a.OutcomesOnly:
+		take = n.table.SnapshotOutcomes
+	case a.Offer:
 		take = n.table.SnapshotForMerge
 	}
 	next := take(now, a.Cursor, n.chunkSize, fx)
@@ -106,22 +109,6 @@ func (n *Node) dropOfferLocked(a replica.DropOffer) {
 	n.offeredTables[a.Peer] = nil
 	if n.merge.offer == replica.MergeOffer(a) {
 		n.merge = mergeState{}
-	}
-}
-
-// adoptOfferLocked replaces this node's state with a peer's. Sessions stay open.
-func (n *Node) adoptOfferLocked(now locks.Time, a replica.AdoptOffer) {
-	from := n.takeOfferedTable(a.Peer)
-	fx := n.getEffects()
-	defer n.putEffects(fx)
-	for cursor, first := uint64(0), true; first || cursor != 0; first = false {
-		cursor = from.Snapshot(now, cursor, n.chunkSize, fx)
-		for i := range fx.Events {
-			if !n.table.Apply(now, &fx.Events[i]) {
-				n.divergentEvents++
-			}
-		}
-		fx.Reset()
 	}
 }
 

@@ -91,13 +91,10 @@ func sampleMessage(k Kind, seed uint64) Message {
 	return m
 }
 
-func noticeBytes(h *Heartbeat) int { return 2 + 16*len(h.Notice.Auth) + reportBytes(h) }
-
-// reportBytes returns the size of the notice's texts.
-func reportBytes(h *Heartbeat) int {
+// waitingForBytes returns the size of a heartbeat's last field.
+func waitingForBytes(h *Heartbeat) int {
 	var c coder
-	c.text(&h.Notice.KeyLimit, maxNameBytes)
-	c.textList(&h.Notice.WrongAddresses, MaxNodes, maxNameBytes)
+	c.text(&h.Notice.WaitingFor, maxTextBytes)
 	return len(c.buf)
 }
 
@@ -125,34 +122,15 @@ func TestMessagesRoundTrip(t *testing.T) {
 				} else if ok && cut == len(b)-10 { // as sent by releases without Raft mode
 					old := *hello
 					old.Raft, old.Cluster, old.MaxVersion = false, 0, 0
-					old.LocalRanks = false
+					old.LocalRanks, old.TakesOutcomes = false, false
 					if !reflect.DeepEqual(m, &old) {
 						t.Fatalf("hello without the Raft fields: %v, %+v", err, m)
 					}
-				} else if beat, ok := want.(*Heartbeat); ok && cut == len(b)-noticeBytes(beat) { // as sent by releases without a notice
+				} else if beat, ok := want.(*Heartbeat); ok && cut == len(b)-waitingForBytes(beat) { // as sent by 0.3.0
 					old := *beat
-					old.Notice = Notice{}
+					old.Notice.WaitingFor = ""
 					if !reflect.DeepEqual(m, &old) {
-						t.Fatalf("heartbeat without the notice: %v, %+v", err, m)
-					}
-				} else if ok && cut == len(b)-reportBytes(beat) { // as sent by 0.2.6
-					old := *beat
-					old.Notice.KeyLimit, old.Notice.WrongAddresses = "", nil
-					if !reflect.DeepEqual(m, &old) {
-						t.Fatalf("heartbeat without the texts: %v, %+v", err, m)
-					}
-				} else if ok && cut == len(b)-noticeBytes(beat)-16 { // as sent by releases without a founding
-					old := *beat
-					old.Founding, old.Notice = Founding{}, Notice{}
-					if !reflect.DeepEqual(m, &old) {
-						t.Fatalf("heartbeat without the founding: %v, %+v", err, m)
-					}
-				} else if ok && cut == len(b)-noticeBytes(beat)-24 { // as sent by releases without skew reports
-					old := *beat
-					old.Notice = Notice{}
-					old.Wall, old.Founding = 0, Founding{}
-					if !reflect.DeepEqual(m, &old) {
-						t.Fatalf("heartbeat without the clock: %v, %+v", err, m)
+						t.Fatalf("heartbeat without its last field: %v, %+v", err, m)
 					}
 				} else if err == nil {
 					t.Fatalf("kind %d cut to %d of %d bytes was read as %+v", k, cut, len(b), m)

@@ -35,6 +35,9 @@
 //	          its state, wait for Merged and Follow again
 //	Lost      the request cannot be served now
 //
+// An active node that was replaced during a pause first offers only its outcomes. If its successor
+// lacks some of its events, that responds with StateNeeded, and the whole state follows.
+//
 // Once in sync, the follower sends an Ack, and another for each Stream message. It may do so before
 // applying the events, because nothing else runs in between. Stream messages with the same ID must
 // be contiguous. Anything else is a gap, and the follower starts again with a new Follow. A Hash
@@ -87,6 +90,8 @@
 //	Split brain: which node steps down                     splitbrain.go
 //	Offering the local state                               offer.go
 //	Merging or adopting an offered state                   merge.go
+//	Grants that a crash has left unanswered                unanswered.go
+//	What a frozen node waits for                           freeze.go
 //	Comparing state hashes                                 hash.go
 //	Journal progress and failure                           journal.go
 //	Leaving a slow disk; measuring it, as Raft mode does   slowdisk.go, diskmeter.go

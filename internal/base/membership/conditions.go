@@ -39,7 +39,7 @@ type Condition struct {
 // Conditions lists everything that can be wrong with a node. The first that holds is the best
 // explanation of a failed check.
 var Conditions = []*Condition{
-	Unreachable, Refused, Silent, Stopping, NoQuorum, Ineligible, BesideRefused, InMinority, JournalFailing, Full,
+	Unreachable, Refused, Silent, Stopping, NoQuorum, Ineligible, Frozen, BesideRefused, InMinority, JournalFailing, Full,
 	SlowDisk, NotVoter, OutOfSync, CutOff, WrongAddress, RetiredSecret, ReloadFailed, RestartNeeded,
 	AuthDiffers, NativePortClosed, HTTPPortClosed, BadCertificate,
 }
@@ -81,6 +81,14 @@ var (
 			return when(!n.Active && n.Trouble != "", "does not serve while "+n.Trouble)
 		},
 		implied: func(n Node, s State) bool { return !n.Alive || s == NoService },
+	}
+	Frozen = &Condition{
+		Name: "frozen", Fails: Serving | Ready | Takeover | Healthy,
+		Advice: "wait, or start the node that it names if that is down",
+		describe: func(_ *Cluster, n Node) string {
+			return when(n.Active && n.WaitingFor != "", "holds all requests back while it waits for "+n.WaitingFor)
+		},
+		implied: func(_ Node, s State) bool { return s == NoService },
 	}
 	BesideRefused = &Condition{
 		Name: "beside a refused node", Fails: Healthy, implied: always,

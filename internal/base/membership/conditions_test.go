@@ -29,6 +29,7 @@ var expectedVerdicts = map[*Condition]verdicts{
 	NoQuorum: {false, func(c *Cluster, _ *Node) { c.Members[1].Alive, c.Members[2].Alive = false, false },
 		yes, no, no, no, "problem", "HoldfastRaftNoQuorum"},
 	Ineligible:    {true, func(_ *Cluster, n *Node) { n.Trouble = "it is refused" }, yes, no, no, no, "problem", "HoldfastNodeNotReady"},
+	Frozen:        {false, func(_ *Cluster, n *Node) { n.WaitingFor = "a switchover" }, yes, no, no, no, "problem", "HoldfastNodeNotReady"},
 	BesideRefused: {false, func(_ *Cluster, n *Node) { n.Trouble = "others may serve" }, yes, yes, yes, yes, "problem", "HoldfastPeerDown"},
 	InMinority: {false, func(c *Cluster, n *Node) { n.Trouble, c.RefusedUnlisted = "others may serve", 3 },
 		yes, yes, no, yes, "problem", "HoldfastNodeNotReady"},

@@ -15,7 +15,7 @@ type Health struct {
 	// What Detail states, for callers that add to it.
 	NoQuorum     bool
 	SilentActive bool   // the node that Observer reports as active does not respond
-	Troubled     string // the node whose Trouble explains State
+	Troubled     string // the node whose own report explains State
 
 	stated []Finding // the findings that it lists after that
 }
@@ -102,6 +102,8 @@ func (c *Cluster) serviceHealth() Health {
 		return Health{State: Degraded, Detail: list(actives) + " each claim to be active, but only the one with a quorum grants locks"}
 	case c.lacksQuorum():
 		return Health{State: NoService, NoQuorum: true, Detail: fmt.Sprintf("there is no quorum: %d of %d voters reachable, %d more needed", live, voters, voters/2+1-live)}
+	case len(actives) == 1 && c.Has(actives[0], Frozen):
+		return Health{State: NoService, Troubled: actives[0], Detail: actives[0] + " " + Frozen.describe(c, c.node(actives[0]))}
 	case len(actives) == 1:
 		return c.soleActiveHealth(c.node(actives[0]))
 	case c.ReportedActive != "":

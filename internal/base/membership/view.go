@@ -52,6 +52,7 @@ type Report struct {
 	RestartNeeded  bool     `json:"restart_needed,omitempty"`  // a reload could not apply changed credentials; excludes ReloadFailed
 	KeyLimit       string   `json:"key_limit,omitempty"`       // the setting whose limit leaves no room for a new key
 	WrongAddresses []string `json:"wrong_addresses,omitempty"` // linked peers that it does not reach at their listed address
+	WaitingFor     string   `json:"waiting_for,omitempty"`     // why it holds all requests back, although it is active
 }
 
 // ClusterVersion is the cluster version, and what keeps it from rising.

@@ -44,5 +44,8 @@ func (g *Gate) Invalidate() {}
 // SetLastNode does nothing.
 func (g *Gate) SetLastNode(bool) {}
 
+// SetAwaitsStandby does nothing.
+func (g *Gate) SetAwaitsStandby(bool) {}
+
 // SlowestCall reports a fast disk.
 func (g *Gate) SlowestCall() time.Duration { return 0 }

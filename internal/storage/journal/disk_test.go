@@ -217,3 +217,25 @@ func TestLastNodeFlagIsThatOfTheLastEntry(t *testing.T) {
 		}
 	}
 }
+
+// Unlike the flag of the last node, this one describes only the process that has set it.
+func TestAwaitsStandbyFlagLastsForOneRestart(t *testing.T) {
+	m := newMemoryFS()
+	for _, c := range []struct {
+		set  []bool
+		want bool
+	}{{[]bool{true}, true}, {nil, false}, {[]bool{true, false}, false}} {
+		l := mustOpen(t, m)
+		w := &writer{Log: l, owner: newFakeOwner(l)}
+		l.SetLastNode(true)
+		for _, awaits := range c.set {
+			l.SetAwaitsStandby(awaits)
+		}
+		for w.step() {
+		}
+		w.close()
+		if next := mustOpen(t, m); next.AwaitedStandby() != c.want || !next.WasLastNode() {
+			t.Errorf("after %v: awaited a standby %v, was the last node %v", c.set, next.AwaitedStandby(), next.WasLastNode())
+		}
+	}
+}

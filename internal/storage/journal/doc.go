@@ -21,7 +21,8 @@
 // write:
 //
 //	version   1 byte
-//	flags     1 byte: wall clock synchronised, snapshot complete, last node of its cluster
+//	flags     1 byte: wall clock synchronised, snapshot complete, last node of its cluster,
+//	          replies wait for a standby
 //	boot      16-byte boot ID, then nanoseconds since boot, u64
 //	wall      nanoseconds since 1970, u64
 //	number    uvarint, 1 for the file's first record

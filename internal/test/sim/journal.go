@@ -20,6 +20,7 @@ type simJournal struct {
 	snapshotComplete bool // nextFile has its last snapshot chunk
 	diskFull         bool // writes fail
 	isLastNode       bool
+	awaitsStandby    bool
 	slowWrite        *slowWrite    // nil unless one is in flight
 	slowestEnded     time.Duration // the longest write that has ended since SlowestCall
 }
@@ -36,9 +37,10 @@ const stallTimeout = 5 * time.Second
 
 // journalFile is the durable part of a journal, which survives a crash.
 type journalFile struct {
-	entries     []journalEntry
-	writtenAt   time.Duration
-	wasLastNode bool
+	entries        []journalEntry
+	writtenAt      time.Duration
+	wasLastNode    bool
+	awaitedStandby bool
 }
 
 type journalEntry struct {
@@ -85,6 +87,8 @@ func (j *simJournal) AppendChunk(now replica.Time, at replica.Position, head, ru
 }
 
 func (j *simJournal) SetLastNode(isLast bool) { j.isLastNode = isLast }
+
+func (j *simJournal) SetAwaitsStandby(awaits bool) { j.awaitsStandby = awaits }
 
 func (j *simJournal) Invalidate() {
 	j.appendable, j.unsynced, j.snapshotting, j.nextFile = false, nil, false, nil
@@ -145,14 +149,14 @@ func (j *simJournal) continueSlowWrite() {
 func (j *simJournal) write(entries int) {
 	p := j.proc
 	if j.appendable && entries > 0 {
-		p.journalFile = journalFile{append(p.journalFile.entries, j.unsynced[:entries]...), p.world.now, j.isLastNode}
+		p.journalFile = journalFile{append(p.journalFile.entries, j.unsynced[:entries]...), p.world.now, j.isLastNode, j.awaitsStandby}
 		j.unsynced = j.unsynced[entries:]
 		p.node.OnDurable(lastPosition(p.journalFile.entries))
 	}
 	switch {
 	case j.snapshotting && j.snapshotComplete:
 		failed := !j.appendable
-		p.journalFile = journalFile{j.nextFile, p.world.now, j.isLastNode}
+		p.journalFile = journalFile{j.nextFile, p.world.now, j.isLastNode, j.awaitsStandby}
 		j.appendable, j.snapshotting, j.nextFile, j.unsynced = true, false, nil, nil
 		if failed {
 			p.node.OnJournalError(nil)

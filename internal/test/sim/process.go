@@ -128,6 +128,7 @@ func (c *checker) configure(p *process, cfg *node.Config) {
 		p.clockAtBoot = p.journalFile.resumeTime(p.world.now)
 		cfg.Journal, cfg.JournalFirst = &simJournal{proc: p, isLastNode: p.journalFile.wasLastNode}, true
 		cfg.Cluster.Machine.WasLast = p.journalFile.wasLastNode
+		cfg.Cluster.Machine.AwaitedStandby = p.journalFile.awaitedStandby
 	}
 }
 

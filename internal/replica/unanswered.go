@@ -1,0 +1,34 @@
+package replica
+
+// An active node journals an event before a standby has it, so after a crash its journal usually ends
+// with grants that were never answered. They may conflict with the successor's, although no key had two
+// holders. The merge must not report those as a split brain.
+//
+// The crashed node knows from its journal that all its replies waited for a standby. The successor knows
+// that it was a standby in that epoch, in this process, and so has lost nothing that it acknowledged.
+// If another standby had more, that node offers it too, and its offer counts.
+
+// checkAwaitsStandby reports when a standby comes to have every event that this node has answered, or
+// that may cease to be so.
+func (m *Machine) checkAwaitsStandby() {
+	awaits := false
+	if m.role == Active && m.cfg.Ack && m.cfg.Journal && !m.gate.noStandby {
+		m.forEachPeer(func(r Rank, _ *peer) {
+			out := &m.outbound[r]
+			hasAll := !out.acked.Less(m.gate.releasedUpTo) && !out.acked.Less(m.gate.inheritedUpTo)
+			awaits = awaits || (m.canTakeOver(r) && out.synced && hasAll)
+		})
+	}
+	if awaits != m.restart.awaitsStandby {
+		m.restart.awaitsStandby = awaits
+		m.actions.emit(AwaitsStandby{Awaits: awaits})
+	}
+}
+
+// awaitedStandby reports whether the state is still that of a journal that ended with AwaitsStandby.
+func (m *Machine) awaitedStandby() bool { return m.cfg.AwaitedStandby && m.pos == m.cfg.Position }
+
+// isUnanswered reports whether the events that only the offered state has are known to be unanswered.
+func (m *Machine) isUnanswered(o *Offer) bool {
+	return o.AwaitedStandby && o.Position.Epoch == m.restart.succeededEpoch
+}
