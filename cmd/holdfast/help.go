@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"holdfast/cmd/holdfast/internal/cli"
 )
@@ -18,6 +19,7 @@ func execute(ctx context.Context, root *cobra.Command) error {
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		refusal = checkHelpRequest(cmd)
 		if refusal == nil {
+			cmd.Flags().VisitAll(shortenSwitch)
 			printHelp(cmd, args)
 		}
 	})
@@ -25,6 +27,13 @@ func execute(ctx context.Context, root *cobra.Command) error {
 		return err
 	}
 	return refusal
+}
+
+// shortenSwitch makes the help show --try instead of --try[=true|false], by hiding the value's method IsBoolFlag.
+func shortenSwitch(f *pflag.Flag) {
+	if f.Value.Type() == "bool" {
+		f.Value = struct{ pflag.Value }{f.Value}
+	}
 }
 
 // checkHelpRequest returns an error if cmd has any argument other than the name of a subcommand.

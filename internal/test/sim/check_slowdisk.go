@@ -28,7 +28,7 @@ func (s *simulation) expectQuickService() {
 	}
 	w.run(leaveTime)
 	for range 10 {
-		if !s.servesQuickly() && !s.servesQuickly() && !s.servesQuickly() { // a failback may come in between
+		if !s.servesQuicklyWithin(3) { // a failback may come in between
 			s.checker.fail("one slow disk stalls the cluster: three requests in a row took more than %v", quickResponse)
 		}
 	}
@@ -41,10 +41,15 @@ func (s *simulation) countSoundNodes() int {
 	}))
 }
 
-func (s *simulation) servesQuickly() bool {
-	reply := s.submitProbe(s.activeOrRandom())
-	s.world.run(quickResponse)
-	return reply.last.Code == locks.Granted
+func (s *simulation) servesQuicklyWithin(requests int) bool {
+	for range requests {
+		reply := s.submitProbe(s.activeOrRandom())
+		s.world.run(quickResponse)
+		if reply.last.Code == locks.Granted {
+			return true
+		}
+	}
+	return false
 }
 
 // submitProbe asks p for a free key, with a short lease.
