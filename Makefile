@@ -112,7 +112,6 @@ soak: ### every test and the long runs, with a fresh seed; hours
 soak test-all test-release: export TEST_REGISTRIES_DIR ?= $(CACHE)/registries
 soak test-kubernetes: export TEST_KUBERNETES_DIR ?= $(CACHE)/kubernetes-1.34
 soak test-machines: export TEST_KERNEL_DIR ?= $(CACHE)/kernel
-soak: export TEST_RUNTIMES := all
 
 # make must not expand the dollar signs in CMD.
 unexport CMD

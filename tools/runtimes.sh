@@ -4,14 +4,13 @@
 #   tools/runtimes.sh install   installs those that are missing, if there is micromamba
 #   tools/runtimes.sh list      prints the name of each, and its directory if it is installed
 #
-# Both take the runtimes of the gate and the full tier. TEST_GATE=1 leaves only the gate's, and TEST_RUNTIMES=all adds those of make soak.
+# Both take the runtimes of the gate and the full tier. TEST_GATE=1 leaves only the gate's.
 set -euo pipefail
 cd "$(dirname "$0")/runtimes"
 
 cache=${XDG_CACHE_HOME:-~/.cache}/holdfast/runtimes
 
 tiers='gate|full'
-if [[ ${TEST_RUNTIMES:-} == all ]]; then tiers+='|soak'; fi
 if [[ ${TEST_GATE:-} == 1 ]]; then tiers=gate; fi
 
 # create DIR PACKAGE... installs one runtime. An environment cannot be renamed into place, so a file marks it complete.

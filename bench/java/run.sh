@@ -6,7 +6,7 @@ cd "$(dirname "$0")/../.."
 
 out=$PWD/bin/bench-java
 rm -rf "$out"
-mvn -B -q -f bench/java/pom.xml dependency:copy-dependencies -DexcludeGroupIds=ch.qos.logback -DoutputDirectory="$out/lib"
+mvn -B -q -f bench/java/pom.xml validate dependency:copy-dependencies -DexcludeGroupIds=ch.qos.logback -DoutputDirectory="$out/lib"
 
 # build NAME CLASS_PATH SOURCE... writes $out/NAME.jar.
 build() {

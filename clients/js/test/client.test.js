@@ -270,6 +270,23 @@ test("await using", async () => {
   await assert.rejects(other.acquire("k"), { code: "CLOSED" });
 });
 
+test("await using releases several keys, and throws if its lock was lost", async () => {
+  await using own = new Client(node.address);
+  const keys = [newKey(), newKey()];
+  {
+    await using locks = await own.acquireAll(keys);
+    assert.ok(locks);
+  }
+  for (const key of keys) assert.equal((await node.lock(key)).state, "free");
+  await assert.rejects(
+    async () => {
+      await using lock = await own.acquire(keys[0], { leaseMs: 200 });
+      await new Promise((resolve) => (lock.signal.aborted ? resolve() : lock.signal.addEventListener("abort", resolve)));
+    },
+    { code: "LOST" },
+  );
+});
+
 test("a program ends by itself, with the client open, and not before its calls are answered", async () => {
   const program = `
     import { Client } from ${JSON.stringify(new URL("../src/index.js", import.meta.url))};

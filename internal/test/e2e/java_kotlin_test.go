@@ -23,7 +23,7 @@ func TestJavaFromKotlin(t *testing.T) {
 		t.Fatal(err)
 	}
 	writeKotlinSamples(t, dir)
-	runMaven(t, dir, "dependency:copy-dependencies", "-DoutputDirectory=lib", "-Dmdep.stripVersion")
+	runMaven(t, dir, "validate", "dependency:copy-dependencies", "-DoutputDirectory=lib", "-Dmdep.stripVersion")
 	command := harness.JavaCommand(t, "MainKt")
 	client := command[slices.Index(command, "-cp")+1]
 	classPath := strings.Join([]string{client, "lib/kotlin-stdlib.jar", "lib/kotlinx-coroutines-core-jvm.jar", "."}, string(filepath.ListSeparator))

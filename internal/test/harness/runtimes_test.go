@@ -31,7 +31,7 @@ func TestRuntimesAreInstalledOncePerPin(t *testing.T) {
 		t.Fatal(err)
 	}
 	write("runtimes.sh", string(script))
-	write("runtimes/versions", "# a comment\n\npython-a gate python=1 libraries.txt\nnode-a soak nodejs=1\n")
+	write("runtimes/versions", "# a comment\n\npython-a gate python=1 libraries.txt\n")
 	write("runtimes/libraries.txt", "gevent==1\n")
 	write("bin/micromamba", fakeMicromamba)
 	run := func(command string, env ...string) (string, error) {
@@ -64,9 +64,8 @@ func TestRuntimesAreInstalledOncePerPin(t *testing.T) {
 	expectInstall("after a failure", "python-a")
 	write("runtimes/libraries.txt", "gevent==2\n")
 	expectInstall("with a new library", "python-a")
-	write("runtimes/versions", "python-a gate python=2 libraries.txt\nnode-a soak nodejs=1\n")
+	write("runtimes/versions", "python-a gate python=2 libraries.txt\n")
 	expectInstall("with a new Python", "python-a")
-	expectInstall("for make soak", "node-a", "TEST_RUNTIMES=all")
 	write("runtimes/versions", "python-a gate python=3\nbun full bun=1\n")
 	expectInstall("for the gate", "python-a", GateEnv+"=1")
 	expectInstall("for the full tier", "bun")

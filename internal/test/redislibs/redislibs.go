@@ -35,7 +35,7 @@ var (
 		"npm ci --ignore-scripts --no-audit --no-fund"}
 	// JVM installs the libraries in lib and the test program in classes.
 	JVM = Set{"jvm", []string{"java", "javac", "mvn"},
-		"mvn -B -q dependency:copy-dependencies -DoutputDirectory=lib && javac -proc:none -cp 'lib/*' -d classes Locks.java"}
+		"mvn -B -q validate dependency:copy-dependencies -DoutputDirectory=lib && javac -proc:none -cp 'lib/*' -d classes Locks.java"}
 )
 
 // Install returns the directory of the installation. It outlives the run and is named after its

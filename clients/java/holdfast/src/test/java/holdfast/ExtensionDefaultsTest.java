@@ -55,6 +55,19 @@ class ExtensionDefaultsTest extends ServerTestBase {
     }
 
     @Test
+    void queuedExtensionsAreSentInOrder() throws Exception {
+        try (Grant grant = client.acquire(key, DEFAULTS.lease(ofHours(1)))) {
+            List<CompletableFuture<Void>> extensions = new ArrayList<>();
+            for (int i = 0; i < 100; i++) {
+                extensions.add(grant.extendAsync(ofHours(1)));
+            }
+            extensions.add(grant.extendAsync(ofSeconds(600)));
+            extensions.forEach(CompletableFuture::join);
+            assertTrue(grant.remaining().compareTo(ofSeconds(600)) <= 0, grant.remaining().toString());
+        }
+    }
+
+    @Test
     void grantThatCanBeDroppedOrHandedOnNeedsAChoice() throws Exception {
         LockOptions ticket = DEFAULTS.ticket(TICKET);
         for (Executable call : List.<Executable>of(() -> client.acquire(key, ticket), () -> client.tryAcquire(key, ticket),
