@@ -63,3 +63,16 @@ func TestDiscardedKeysAreNotVisited(t *testing.T) {
 		}
 	}
 }
+
+func TestAdoptKeepsTokensBehindTheStoredMark(t *testing.T) {
+	now := Time(time.Hour)
+	s := newSplitSide(0, &now)
+	mark := s.do(Command{Op: OpAcquire})
+	s.FollowClock(mark)
+	s.StepDown(new(Effects))
+	s.Adopt(New(s.cfg))
+	s.wait(time.Hour)
+	if first := s.Activate(now, 0, new(Effects)); first > mark+8 {
+		t.Errorf("token %d has followed the clock past the mark %d", first, mark)
+	}
+}

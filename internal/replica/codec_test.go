@@ -113,20 +113,7 @@ func TestMessagesRoundTrip(t *testing.T) {
 			}
 			for cut := range len(b) {
 				m, err := DecodeMessage(b[:cut])
-				if hello, ok := want.(*Hello); ok && cut == len(b)-1 { // as sent by releases without a cluster version
-					old := *hello
-					old.MaxVersion = 0
-					if !reflect.DeepEqual(m, &old) {
-						t.Fatalf("hello without the version: %v, %+v", err, m)
-					}
-				} else if ok && cut == len(b)-10 { // as sent by releases without Raft mode
-					old := *hello
-					old.Raft, old.Cluster, old.MaxVersion = false, 0, 0
-					old.LocalRanks, old.TakesOutcomes = false, false
-					if !reflect.DeepEqual(m, &old) {
-						t.Fatalf("hello without the Raft fields: %v, %+v", err, m)
-					}
-				} else if beat, ok := want.(*Heartbeat); ok && cut == len(b)-waitingForBytes(beat) { // as sent by 0.3.0
+				if beat, ok := want.(*Heartbeat); ok && cut == len(b)-waitingForBytes(beat) { // as sent by 0.3.0
 					old := *beat
 					old.Notice.WaitingFor = ""
 					if !reflect.DeepEqual(m, &old) {

@@ -24,9 +24,6 @@ type skewWindow struct {
 
 // sampleClock records the wall clock in a peer's heartbeat, and reports the skew once per window.
 func (m *peerMesh) sampleClock(r Rank, wall int64) {
-	if wall == 0 {
-		return
-	}
 	w, elapsed := &m.peers[r].skew, m.wallMillis()-m.cfg.WallAtZero
 	w.maxReading = max(w.maxReading, wall-elapsed)
 	if m.now < w.endsAt {

@@ -40,11 +40,13 @@ func (s *simulation) isolateFirstNode() {
 func TestOnlyAnAnsweredGrantCountsAsSuperseded(t *testing.T) {
 	deploy := locks.Command{Op: locks.OpAcquire, Key: []byte("deploy"), Lease: time.Hour}
 	for name, c := range map[string]struct {
-		isolated time.Duration // for so long before n0 crashes
-		releases bool          // n0 takes a release instead of an acquire
-		want     uint64
+		isolated  time.Duration // for so long before n0 crashes
+		releases  bool          // n0 takes a release instead of an acquire
+		handsOver bool          // n1 passes the active role on before n0 returns
+		want      uint64
 	}{
 		"an unanswered grant":                {isolated: 300 * time.Millisecond},
+		"also for the next active node":      {isolated: 300 * time.Millisecond, handsOver: true},
 		"an unanswered release":              {isolated: 300 * time.Millisecond, releases: true},
 		"a grant that was answered, if late": {isolated: 6 * time.Second, want: 1},
 	} {
@@ -62,6 +64,11 @@ func TestOnlyAnAnsweredGrantCountsAsSuperseded(t *testing.T) {
 				if !c.releases && s.submitOnce(n1, deploy).Code != locks.Granted {
 					t.Error("n1 has not granted the key")
 				}
+				if c.handsOver {
+					n1.node.Switchover(s.world.nodes[2].node.Status().Name)
+					n1.finishStep()
+					s.world.run(time.Second)
+				}
 				s.world.healAll()
 				n0.start()
 				s.world.run(10 * time.Second)
@@ -75,6 +82,26 @@ func TestOnlyAnAnsweredGrantCountsAsSuperseded(t *testing.T) {
 			})
 		})
 	}
+}
+
+// n0 has answered with n2's acknowledgement, and n1 has taken over without either.
+func TestGrantThatOnlyALostStandbyHadCountsAsSuperseded(t *testing.T) {
+	deploy := locks.Command{Op: locks.OpAcquire, Key: []byte("deploy"), Lease: time.Hour}
+	onThreeNodes(t, func(s *simulation, n0, n1 *process) {
+		s.setCutBothWays(0, 1, true)
+		s.setCutBothWays(2, 1, true)
+		first := s.submitOnce(n0, deploy)
+		n0.crash()
+		s.world.nodes[2].crash()
+		s.world.run(4 * time.Second)
+		second := s.submitOnce(n1, deploy)
+		s.world.healAll()
+		n0.start()
+		s.world.run(10 * time.Second)
+		if got := n1.node.Metrics().Superseded; got != 1 || first.Code != locks.Granted || second.Code != locks.Granted {
+			t.Errorf("%d grants count as superseded after the responses %v and %v", got, first.Code, second.Code)
+		}
+	})
 }
 
 func TestNodeThatHoldsRequestsBackIsNotReady(t *testing.T) {

@@ -145,6 +145,7 @@ func TestSurveyEndsWithViewsFromAfterItsWait(t *testing.T) {
 	}{
 		"one node hangs":        {never, never, "n1 n2 "},
 		"a second in that wait": {never, time.Second, "n1 "},
+		"a second at its end":   {never, viewTimeout - time.Millisecond, "n1 "},
 		"all of them":           {time.Second, time.Second, ""},
 	} {
 		for _, bases := range [][]string{{"http://n1:7621", "http://n2:7621", "http://n3:7621"}, {"http://n1:7621"}} {
