@@ -8,8 +8,11 @@ import (
 const (
 	lengthPrefixBytes = 4
 
-	// maxFragmentBytes limits the payload of one WebSocket message, and with it how long a control
-	// message waits behind bulk data.
+	// sentFragmentBytes limits the payload of the WebSocket messages that a node sends, and with it how
+	// long a heartbeat waits behind bulk data. With notSentBytes, that is 0.2 s at 1 Mbit/s.
+	sentFragmentBytes = 8 << 10
+
+	// maxFragmentBytes limits the payload of those that it accepts.
 	maxFragmentBytes = 64 << 10
 
 	// maxControlBytes and maxBulkBytes limit one peer message. The largest control messages are

@@ -161,7 +161,10 @@ func TestControlOvertakes(t *testing.T) {
 		synctest.Wait() // the writer is now blocked on the first fragment
 		x.transport.Push(controlSend(1, controlMessage(7)))
 		x.transport.Push(controlSend(1, controlMessage(8)))
-		if b := g.read(); b[0] != bulkFragment || len(b) != 1+maxFragmentBytes {
+		if wait := time.Second * (sentFragmentBytes + notSentBytes) / (1e6 / 8); wait > replica.DefaultConfig().FailureTimeout/4 {
+			t.Errorf("at 1 Mbit/s, a heartbeat waits %v behind bulk data", wait)
+		}
+		if b := g.read(); b[0] != bulkFragment || len(b) != 1+sentFragmentBytes {
 			t.Errorf("first came %d with %d bytes, want a piece of bulk", b[0], len(b))
 		}
 		if b := g.read(); !bytes.Equal(b, append([]byte{controlFragment}, encodeMessages(controlMessage(7), controlMessage(8))...)) {

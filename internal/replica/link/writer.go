@@ -11,9 +11,9 @@ import (
 	"holdfast/internal/replica"
 )
 
-// maxPullBytes is how many bytes of events one pull requests. Two fragments keep pulls infrequent,
-// and limit what the owner copies under its mutex.
-const maxPullBytes = 2 * maxFragmentBytes
+// maxPullBytes is how many bytes of events one pull requests. That keeps pulls infrequent,
+// and limits what the owner copies under its mutex.
+const maxPullBytes = 128 << 10
 
 // snapshotPace is the minimum time between snapshot chunks. Building and sending one delays clients
 // by a third of a millisecond. Sent back to back, chunks raise p99 latency 2.2-fold; with this
@@ -130,7 +130,7 @@ func (c *conn) writeFragment(kind byte, taken []byte, deadline time.Time) (left 
 	if deadline.IsZero() {
 		deadline = time.Now().Add(c.timeout)
 	}
-	n := min(len(taken)-1, maxFragmentBytes)
+	n := min(len(taken)-1, sentFragmentBytes)
 	taken[0] = kind
 	c.raw.SetWriteDeadline(deadline)
 	c.buffered.startBuffering()
