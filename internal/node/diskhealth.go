@@ -37,3 +37,8 @@ func diskHealthOf(m *Member, q *Quorum) DiskHealth {
 	}
 	return ""
 }
+
+// isWritingLocked reports whether replies may be waiting for the journal.
+func (n *Node) isWritingLocked() bool {
+	return n.cfg.Journal != nil && n.cfg.JournalFirst && n.gate.journaled.Less(n.engine.Position())
+}

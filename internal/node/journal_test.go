@@ -126,6 +126,21 @@ func TestSlowDiskOfASingleNode(t *testing.T) {
 	})
 }
 
+func TestSingleNodeNamesADiskThatHangs(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		j := new(memJournal)
+		n := startNode(t, func(c *node.Config) { c.Journal, c.JournalFirst = j, true })
+		n.OnDurable(j.lastPosition())
+		time.Sleep(time.Minute)
+		j.slowestCall = 2 * time.Second
+		n.Open(locks.Origin{}, new(recordingSink)).Do([]locks.Command{acquireWithTicket("a", 1, 1)})
+		time.Sleep(time.Second)
+		if got := n.Members()[0].Disk; got != node.DiskSlow {
+			t.Errorf("the disk is %q while a write hangs", got)
+		}
+	})
+}
+
 // A node whose journal fails answers every client with "moved", keeps its state, and serves from it
 // again after recovery.
 func TestJournalFailsAndRecovers(t *testing.T) {

@@ -96,7 +96,7 @@ func New(node replica.Config, cfg Config, state replica.State, now replica.Time)
 		log:   raft.NewMemoryStorage(),
 		peers: peerSet{byRank: make([]peer, len(node.Names))},
 
-		diskMeter: replica.NewDiskMeter(node.FailureTimeout),
+		diskMeter: replica.NewDiskMeter(node.FailureTimeout, 0),
 	}
 	if stored.Identity != (Identity{}) {
 		e.setIdentity(stored.Identity)

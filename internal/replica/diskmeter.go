@@ -29,15 +29,17 @@ const (
 // if it takes a tenth of the failure-detection timeout.
 type DiskMeter struct {
 	failureTimeout  time.Duration
-	lastWriteAt     Time // when the last write completed
-	lastSlowWriteAt Time // the last moment at which a write was overdue; 0 if none ever was
-	slowSince       Time // when the current series of slow writes was noticed; 0 if there is none
-	lasting         bool // that series is more than a brief stall
+	tolerance       time.Duration // slow writes do not count until they have gone on for so long
+	lastWriteAt     Time          // when the last write completed
+	lastOverdueAt   Time          // the last moment at which a write was overdue
+	lastSlowWriteAt Time          // the same, beyond the tolerance; 0 if that never happened
+	slowSince       Time          // when the current series of slow writes was noticed; 0 if there is none
+	lasting         bool          // that series is more than a brief stall
 }
 
 // NewDiskMeter returns the meter of a disk that has not been written yet.
-func NewDiskMeter(failureTimeout time.Duration) DiskMeter {
-	return DiskMeter{failureTimeout: failureTimeout}
+func NewDiskMeter(failureTimeout, tolerance time.Duration) DiskMeter {
+	return DiskMeter{failureTimeout: failureTimeout, tolerance: tolerance}
 }
 
 func (d *DiskMeter) limit() time.Duration { return d.failureTimeout / 10 }
@@ -48,13 +50,17 @@ func (d *DiskMeter) Observe(now Time, took time.Duration) (warning string) {
 	if took < d.limit() {
 		return ""
 	}
+	d.lastOverdueAt = now
+	if d.slowSince == 0 {
+		d.slowSince = now
+	}
+	if !d.IsSlow(now) && max(took, now.Sub(d.slowSince)) < d.tolerance {
+		return ""
+	}
 	if !d.IsSlow(now) {
 		warning = fmt.Sprintf("a write took more than %v", d.limit())
 	}
 	d.lastSlowWriteAt = now
-	if d.slowSince == 0 {
-		d.slowSince = now
-	}
 	d.lasting = d.lasting || took >= d.failureTimeout || now.Sub(d.slowSince) >= lastingTimeouts*d.failureTimeout
 	return warning
 }
@@ -63,7 +69,7 @@ func (d *DiskMeter) Observe(now Time, took time.Duration) (warning string) {
 // ones, unless it follows them directly: a throttled disk lets single writes through.
 func (d *DiskMeter) Completed(now Time) {
 	d.lastWriteAt = now
-	if now.Sub(d.lastSlowWriteAt) >= d.limit() {
+	if now.Sub(d.lastOverdueAt) >= d.limit() {
 		d.slowSince, d.lasting = 0, false
 	}
 }
@@ -71,6 +77,11 @@ func (d *DiskMeter) Completed(now Time) {
 // IsSlow reports whether a write is overdue, or recently was.
 func (d *DiskMeter) IsSlow(now Time) bool {
 	return d.lastSlowWriteAt != 0 && now.Sub(d.lastSlowWriteAt) < slowDiskMemory
+}
+
+// IsSuspect reports whether the disk is slow, or its last write was and only further ones can tell.
+func (d *DiskMeter) IsSuspect(now Time) bool {
+	return d.IsSlow(now) || (d.slowSince != 0 && now.Sub(d.lastOverdueAt) < slowDiskMemory)
 }
 
 // Health returns IsSlow as it is reported.
@@ -83,7 +94,7 @@ func (d *DiskMeter) Health(now Time) DiskHealth {
 
 // IsProvenSound reports whether the disk was measured lately, and is not slow.
 func (d *DiskMeter) IsProvenSound(now Time) bool {
-	return !d.IsSlow(now) && now.Sub(d.lastWriteAt) < 2*diskProbeInterval
+	return !d.IsSuspect(now) && now.Sub(d.lastWriteAt) < 2*diskProbeInterval
 }
 
 // IsIdle reports whether only a probe can keep the measurement current.

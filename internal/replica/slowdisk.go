@@ -24,7 +24,7 @@ func (m *Machine) handleDiskSampled(took time.Duration) {
 	if warning := d.meter.Observe(m.now, took); warning != "" {
 		m.emitNote(FactSlowDisk, Nobody, warning)
 	}
-	matters := d.meter.IsSlow(m.now) || m.awaitsFailback()
+	matters := d.meter.IsSuspect(m.now) || m.awaitsFailback()
 	if matters && m.stateComplete && d.meter.IsIdle(m.now) && m.now >= d.nextProbeAt {
 		d.nextProbeAt = m.now.Add(diskProbeInterval)
 		m.actions.emit(ProbeDisk{})

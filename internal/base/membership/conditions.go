@@ -40,7 +40,7 @@ type Condition struct {
 // explanation of a failed check.
 var Conditions = []*Condition{
 	Unreachable, Refused, Silent, Stopping, NoQuorum, Ineligible, Frozen, BesideRefused, InMinority, JournalFailing, Full,
-	SlowDisk, NotVoter, OutOfSync, CutOff, WrongAddress, RetiredSecret, ReloadFailed, RestartNeeded,
+	SlowDisk, SlowJournal, NotVoter, OutOfSync, CutOff, WrongAddress, RetiredSecret, ReloadFailed, RestartNeeded,
 	AuthDiffers, NativePortClosed, HTTPPortClosed, BadCertificate,
 }
 
@@ -130,8 +130,15 @@ var (
 	SlowDisk = &Condition{
 		Name: "slow disk", Fails: Takeover | Healthy, Quiet: true,
 		Advice:   "use a faster disk if it lasts",
-		describe: func(_ *Cluster, n Node) string { return when(n.SlowDisk, "has a slow disk") },
+		describe: func(c *Cluster, n Node) string { return when(c.Raft && n.SlowDisk, "has a slow disk") },
 		plural:   "have slow disks",
+	}
+	// SlowJournal is SlowDisk outside Raft mode, where such a node serves if no better one does.
+	SlowJournal = &Condition{
+		Name: "slow journal", Fails: Healthy, Quiet: true,
+		Advice:   SlowDisk.Advice,
+		describe: func(c *Cluster, n Node) string { return when(!c.Raft && n.SlowDisk, "has a slow disk") },
+		plural:   SlowDisk.plural,
 	}
 	NotVoter = &Condition{
 		Name: "not a voter", Fails: Takeover | Healthy,

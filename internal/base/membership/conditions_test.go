@@ -35,6 +35,7 @@ var expectedVerdicts = map[*Condition]verdicts{
 		yes, yes, no, yes, "problem", "HoldfastNodeNotReady"},
 	JournalFailing: {true, func(_ *Cluster, n *Node) { n.JournalFailing = true }, yes, no, yes, no, "problem", "HoldfastJournalFailing"},
 	SlowDisk:       {false, func(_ *Cluster, n *Node) { n.SlowDisk = true }, yes, yes, yes, no, "problem", "HoldfastRaftSlowDisk"},
+	SlowJournal:    {false, func(_ *Cluster, n *Node) { n.SlowDisk = true }, yes, yes, yes, yes, "problem", "HoldfastJournalSlowDisk"},
 	NotVoter:       {true, func(c *Cluster, _ *Node) { c.Members[1].Voter = false }, yes, no, yes, no, "problem", "HoldfastNodeNotReady"},
 	OutOfSync:      {true, func(_ *Cluster, n *Node) { n.InSync = false }, yes, no, no, no, "problem", "HoldfastNodeNotReady"},
 	CutOff:         {true, func(_ *Cluster, n *Node) { n.CutOff = []string{"n0"} }, yes, no, yes, no, "problem", "HoldfastPeerDown"},
@@ -86,7 +87,8 @@ func TestEveryConditionHasItsVerdicts(t *testing.T) {
 			t.Errorf("%s has no advice", condition.Name)
 		}
 		for _, raft := range []bool{true, false} {
-			if raft || (condition != NoQuorum && condition != NotVoter) {
+			otherMode := map[bool][]*Condition{true: {SlowJournal}, false: {NoQuorum, NotVoter, SlowDisk}}[raft]
+			if !slices.Contains(otherMode, condition) {
 				checkVerdicts(t, condition, want, raft)
 			}
 		}

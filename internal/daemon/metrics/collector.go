@@ -109,7 +109,7 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	out.emitJournal(c.journal)
 	_, cluster := c.node.Observe()
 	out.emitHealth(cluster)
-	out.gauge(journalSlowDiskDesc, oneIf(!cluster.Raft && cluster.Has(cluster.Observer, membership.SlowDisk)))
+	out.gauge(journalSlowDiskDesc, oneIf(cluster.Has(cluster.Observer, membership.SlowJournal)))
 	if c.certificate != nil {
 		cert := c.certificate()
 		out.gauge(certExpiryDesc, float64(cert.Expires.Unix()))

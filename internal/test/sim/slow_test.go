@@ -52,32 +52,37 @@ func TestSlowDisk(t *testing.T) {
 		"seconds of slow writes":                "3; disk 0 300ms; quiet 2500ms; load 1s; active 1; grant",
 		"also without requests":                 "3; disk 0 300ms; load 50ms; run 6s; active 1",
 		"brief stalls":                          "3; stall 0 800ms; quiet 1s; stall 0 800ms; quiet 1s; stall 0 800ms; quiet 1s; stall 0 800ms; quiet 15s; active 0; slowdisks",
+		"a single slow write":                   "3; disk 012 300ms; load 50ms; run 100ms; disk 012 0s; run 500ms; slowdisks; quiet 5s; slowdisks",
 		"a pause is no slow write":              "3; disk 0 50ms; load 50ms; pause 0; run 2s; resume 0; disk 0 0s; run 7s; active 0",
 		"no failback to a slow disk":            "3; " + n0Leaves + "quiet 30s",
 		"nor to an idle one":                    "3; " + n0Leaves + "steady 60s; slowdisks 0",
 		"nor after its restart":                 "3; " + n0Leaves + "crash 0; start 0; steady 60s",
 		"nor to one that turns slow while idle": "3; crash 0; start 0; run 1s; disk 0 2s; steady 60s",
 		"failback once it is sound":             "3; " + n0Leaves + "disk 0 0s; steady 9s; run 1500ms; active 0; slowdisks",
-		"a slow standby is not picked":          "3; disk 1 200ms; load 500ms; disk 0 2s; load 1200ms; active 2",
-		"nor at a shutdown":                     "3; disk 1 200ms; load 500ms; stop 0; active 2",
-		"nor after a crash":                     "3; disk 1 2s; grant; kill 0; safe 50ms; active 2",
-		"unless it is the last":                 "3; disk 1 2s; grant; kill 0; safe 50ms; kill 2; safe 50ms; active 1",
-		"or has what the other cannot fetch":    "3; narrow 2; backlog; grant; disk 1 2s; load 500ms; kill 0; safe 1200ms; active 1",
-		"two slow standbys of five":             "5; disk 12 2s; grant; kill 0; safe 50ms; active 3; grant",
+		"a slow standby is not picked":          "3; disk 1 200ms; load 1s; disk 0 2s; load 1200ms; active 2",
+		"nor at a shutdown":                     "3; disk 1 200ms; load 1s; stop 0; active 2",
+		"nor after a crash":                     "3; disk 1 2s; grant; run 600ms; kill 0; safe 50ms; active 2",
+		"unless it is the last":                 "3; disk 1 2s; grant; run 600ms; kill 0; safe 50ms; kill 2; safe 50ms; active 1",
+		"or has what the other cannot fetch":    "3; narrow 2; backlog; grant; disk 1 2s; load 700ms; kill 0; safe 1200ms; active 1",
+		"two slow standbys of five":             "5; disk 12 2s; grant; run 600ms; kill 0; safe 50ms; active 3; grant",
 		"a slow standby delays nothing":         "3; disk 1 2s; quiet 10s; grant; slowdisks 1",
 		"all disks are slow":                    "3; disk 012 2s; quiet 30s; slowdisks 012",
 		"the only standby is awaited":           "2; disk 1 4s; quiet 20s; held 3s; slowdisks 1",
 		"also after a switchover":               "2; disk 0 4s; load 1200ms; active 1; held 5s",
-		"also after a failover":                 "3; disk 1 4s; load 200ms; kill 0; run 50ms; held 5s",
+		"also after a failover":                 "3; disk 1 4s; load 700ms; kill 0; run 50ms; held 5s",
 		"but not long after it was down":        "2; crash 1; grant; disk 1 4s; start 1; run 2500ms; grant",
 	})
 }
 
 func playSlowScripts(t *testing.T, scripts map[string]string) {
+	seeds := min(*seedCount, 60)
+	if testing.Short() {
+		seeds = min(seeds, 15)
+	}
 	for name, script := range scripts {
 		t.Run(name, func(t *testing.T) {
 			size, steps, _ := strings.Cut(script, "; ")
-			for seed := *firstSeed; seed < *firstSeed+min(*seedCount, 60); seed++ {
+			for seed := *firstSeed; seed < *firstSeed+seeds; seed++ {
 				s := newSimulation(seed)
 				if strconv.Itoa(len(s.world.nodes)) != size {
 					continue
