@@ -32,7 +32,7 @@ func (m *Machine) awaitedStandby() bool { return m.cfg.AwaitedStandby && m.pos =
 func (m *Machine) noteCrashedEpochs() {
 	m.forEachPeer(func(lost Rank, p *peer) {
 		last := &p.heartbeat
-		if last.Role != Active {
+		if last.Role != Active || m.pos.Epoch > last.Position.Epoch { // an earlier election has judged that
 			return
 		}
 		allPresent := m.hasJoined

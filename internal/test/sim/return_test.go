@@ -40,13 +40,15 @@ func (s *simulation) isolateFirstNode() {
 func TestOnlyAnAnsweredGrantCountsAsSuperseded(t *testing.T) {
 	deploy := locks.Command{Op: locks.OpAcquire, Key: []byte("deploy"), Lease: time.Hour}
 	for name, c := range map[string]struct {
-		isolated  time.Duration // for so long before n0 crashes
-		releases  bool          // n0 takes a release instead of an acquire
-		handsOver bool          // n1 passes the active role on before n0 returns
-		want      uint64
+		isolated   time.Duration // for so long before n0 crashes
+		releases   bool          // n0 takes a release instead of an acquire
+		handsOver  bool          // n1 passes the active role on before n0 returns
+		crashesToo bool          // n1 does
+		want       uint64
 	}{
 		"an unanswered grant":                {isolated: 300 * time.Millisecond},
 		"also for the next active node":      {isolated: 300 * time.Millisecond, handsOver: true},
+		"also after another crash":           {isolated: 300 * time.Millisecond, crashesToo: true},
 		"an unanswered release":              {isolated: 300 * time.Millisecond, releases: true},
 		"a grant that was answered, if late": {isolated: 6 * time.Second, want: 1},
 	} {
@@ -68,6 +70,11 @@ func TestOnlyAnAnsweredGrantCountsAsSuperseded(t *testing.T) {
 					n1.node.Switchover(s.world.nodes[2].node.Status().Name)
 					n1.finishStep()
 					s.world.run(time.Second)
+				}
+				if c.crashesToo {
+					n1.crash()
+					s.world.run(4 * time.Second)
+					n1.start()
 				}
 				s.world.healAll()
 				n0.start()
