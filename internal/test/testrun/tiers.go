@@ -74,8 +74,8 @@ func gate(ordinary []string) []phase {
 				{name: "compat", flags: "-parallel 4", packages: compat, skip: compatBuilds},
 				drivers,
 			},
-			{java, {name: "cluster", flags: "-parallel 4", packages: cluster}}, // This lane and the next mostly wait.
-			{scripts, {name: "shipped", module: "deploy/check", packages: ".", tests: []string{"TestShippedSettingsKeepLocks"}}},
+			{java, {name: "shipped", module: "deploy/check", packages: ".", tests: []string{"TestShippedSettingsKeepLocks"}}}, // This lane and the next mostly wait.
+			{scripts, {name: "cluster", flags: "-parallel 4", packages: cluster}},
 		},
 	}
 	for _, l := range slices.Concat(phases...) {
