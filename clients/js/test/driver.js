@@ -59,13 +59,15 @@ const commands = {
   new({ addrs, options = {} }) {
     const given = Object.entries(options).filter(([name]) => OPTIONS[name]);
     client = new Client(addrs, Object.fromEntries(given.map(([name, value]) => [OPTIONS[name], value])));
-    return { ops: ["holders", "follow", "weight", "block"] };
+    return { ops: ["holders", "follow", "weight", "block", "max-hold"] };
   },
 
-  async acquire({ id, key, lease_ms: leaseMs, wait_ms: waitMs, mode, slots, weight, auto_extend: autoExtend, bound, ticket, block }) {
+  async acquire({
+    id, key, lease_ms: leaseMs, wait_ms: waitMs, max_hold_ms: maxHoldMs, mode, slots, weight, auto_extend: autoExtend, bound, ticket, block,
+  }) {
     const controller = new AbortController();
     const options = {
-      leaseMs, waitMs, slots: slots || undefined, autoExtend, bound, shared: mode === "shared", signal: controller.signal,
+      leaseMs, waitMs, maxHoldMs, slots: slots || undefined, autoExtend, bound, shared: mode === "shared", signal: controller.signal,
       weight, ticket: ticket ? Buffer.from(ticket, "hex") : undefined,
       onLost: ({ reason }) => say({ event: "lost", lock: id, reason }),
     };

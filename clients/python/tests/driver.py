@@ -70,6 +70,8 @@ def lock_options(command: Command) -> dict[str, Any]:
         found["lease"] = command["lease_ms"] / 1000
     if command.get("wait_ms") is not None:
         found["wait"] = command["wait_ms"] / 1000
+    if command.get("max_hold_ms"):
+        found["max_hold"] = command["max_hold_ms"] / 1000
     if command.get("ticket"):
         found["ticket"] = bytes.fromhex(command["ticket"])
     if command.get("auto_extend") is not None:
@@ -116,7 +118,7 @@ class Driver:
                 self.client = holdfast.Client(command["addrs"], **options).__enter__()  # connects
             else:
                 self.client = holdfast.AsyncClient(command["addrs"], **options)
-            say(id=id, ok=True, ops=["holders", "follow", "weight", "block"])
+            say(id=id, ok=True, ops=["holders", "follow", "weight", "block", "max-hold"])
         elif self.client is None:
             fail(id, NotImplementedError("new comes first"))
         elif op == "acquire":
