@@ -64,7 +64,7 @@ public final class Driver {
         switch ((String) command.get("op")) {
             case "new" -> {
                 client = build(command);
-                return () -> Map.of("ops", List.of("holders", "follow", "weight", "background-release", "block"));
+                return () -> Map.of("ops", List.of("holders", "follow", "weight", "background-release", "block", "max-hold"));
             }
             case "acquire" -> {
                 CompletableFuture<Grant> acquire = acquire(command, key);
@@ -172,6 +172,7 @@ public final class Driver {
             options = switch (field.getKey()) {
                 case "lease_ms" -> options.lease(millis(command, "lease_ms"));
                 case "wait_ms" -> options.maxWait(millis(command, "wait_ms"));
+                case "max_hold_ms" -> options.maxHold(millis(command, "max_hold_ms"));
                 case "mode" -> value.equals("shared") ? options.shared() : options;
                 case "slots" -> options.slots(((Long) value).intValue());
                 case "weight" -> options.weight(((Long) value).intValue());
