@@ -1,28 +1,17 @@
 package holdfast;
 
-import static holdfast.Time.MILLI;
-
 import java.io.IOException;
 import java.net.InetAddress;
-import java.net.UnknownHostException;
-import java.util.LinkedHashMap;
-import java.util.List;
+import java.util.HashMap;
 import java.util.Map;
-import java.util.Objects;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
 
 /** Looks up a connection's address and credentials on worker threads, and then connects it. */
 final class Dialer {
-    private static final long SLOW_LOOKUP = 250 * MILLI;
-    private static final int MAX_REMEMBERED = 256;
-
-    private record LastSeen(InetAddress ip, Expectation expectation) {}
-
     /** Looks up a name, and may block. */
     interface Resolver {
         InetAddress[] resolve(String host) throws IOException, InterruptedException;
@@ -32,8 +21,7 @@ final class Dialer {
     volatile Resolver resolver = InetAddress::getAllByName;
 
     private final Core core;
-    private final Map<String, CompletableFuture<InetAddress[]>> lookups = new ConcurrentHashMap<>();
-    private final Map<Address, LastSeen> remembered = new LinkedHashMap<>();
+    private final Map<String, CompletableFuture<InetAddress[]>> lookups = new HashMap<>();
     private @Nullable CompletableFuture<Credentials> lastRead;
     private @Nullable CompletableFuture<SSLContext> systemTls;
 
@@ -43,10 +31,8 @@ final class Dialer {
 
     /** Dials the connection's name. {@code turn} selects among several IP addresses. */
     void dial(Connection connection, int turn) {
-        Loop.Timer slow = core.loop.after(SLOW_LOOKUP, () -> dialRemembered(connection));
         CompletableFuture<Credentials> read = readCredentials();
         then(lookUp(connection.address.host()), connection, ips -> {
-            Loop.cancel(slow);
             InetAddress chosen = ips[Math.floorMod(turn, ips.length)];
             connection.ip = chosen;
             then(read, connection, credentials -> connect(connection, chosen, credentials));
@@ -71,44 +57,10 @@ final class Dialer {
         }
     }
 
-    /** Notes where a name has worked, for use during a DNS outage. */
-    void remember(Connection connection) {
-        remembered.remove(connection.address);
-        remembered.put(connection.address, new LastSeen(Objects.requireNonNull(connection.ip),
-                Expectation.lastSeen(connection.cluster, connection.welcome.instance())));
-        if (remembered.size() > MAX_REMEMBERED) {
-            remembered.remove(remembered.keySet().iterator().next());
-        }
-    }
-
-    private void dialRemembered(Connection byName) {
-        LastSeen last = remembered.get(byName.address);
-        Connection extra = last == null ? null : core.pool.dialExtra(byName.address, last.ip, last.expectation.and(byName.expectation));
-        if (extra != null) {
-            extra.fallback = new Fallback(core, extra, byName.expectation);
-        }
-    }
-
     /** Dials share a lookup that is in progress, so that one that hangs takes a single thread. */
     private CompletableFuture<InetAddress[]> lookUp(String host) {
         lookups.values().removeIf(CompletableFuture::isDone);
-        return lookups.computeIfAbsent(host, name -> inWorker(() -> resolve(name)));
-    }
-
-    /** Runs on a worker thread. The fallbacks get the result even if the dial that asked for it has timed out. */
-    private InetAddress[] resolve(String host) throws IOException, InterruptedException {
-        InetAddress[] ips = resolver.resolve(host);
-        if (ips.length == 0) {
-            throw new UnknownHostException(host);
-        }
-        core.loop.execute(() -> {
-            for (Connection c : core.pool.connections) {
-                if (c.fallback != null && c.address.host().equals(host)) {
-                    c.fallback.onResolved(List.of(ips));
-                }
-            }
-        });
-        return ips;
+        return lookups.computeIfAbsent(host, name -> inWorker(() -> resolver.resolve(name)));
     }
 
     private CompletableFuture<Credentials> readCredentials() {
@@ -146,12 +98,9 @@ final class Dialer {
             }
             if (error == null) {
                 next.accept(value);
-                return;
+            } else {
+                connection.close(error instanceof Exception e ? e : new IOException(error));
             }
-            if (error instanceof UnknownHostException) {
-                dialRemembered(connection);
-            }
-            connection.close(error instanceof Exception e ? e : new IOException(error));
         }));
     }
 }

@@ -57,11 +57,6 @@ final class Discovery {
         members = list;
     }
 
-    /** Drops the listed nodes that are not in the cluster of that node. */
-    void keepClusterOf(Welcome node) {
-        members = members.stream().filter(member -> member.expectation.check(node) == null).toList();
-    }
-
     /** Whether the connection has its node's own address, so that it passes through no standby or load balancer. */
     boolean isDirect(Connection connection) {
         for (Member member : members) {

@@ -10,13 +10,6 @@ interface Expectation {
     /** Returns why the node must not be used, or null. */
     @Nullable String check(Welcome welcome);
 
-    default Expectation and(Expectation other) {
-        return welcome -> {
-            String refusal = check(welcome);
-            return refusal != null ? refusal : other.check(welcome);
-        };
-    }
-
     /** For the target of a redirect by a node with that cluster ID. */
     static Expectation redirectedFrom(String cluster) {
         return welcome -> {

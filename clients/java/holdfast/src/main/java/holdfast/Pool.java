@@ -141,25 +141,6 @@ final class Pool {
         return extra;
     }
 
-    /** Forgets a cluster in favour of {@code fresh}, and ends the connections and dials to it, except at other configured addresses. */
-    void leave(Expectation cluster, Connection fresh, Exception cause) {
-        discovery.keepClusterOf(fresh.welcome);
-        for (Connection c : connections) {
-            boolean leadsThere = c.isOpen() ? cluster.check(c.welcome) == null : c.expectation.check(fresh.welcome) != null;
-            if ((endpointOf(c) == null || c.address.equals(fresh.address)) && leadsThere) {
-                c.close(cause);
-            }
-        }
-    }
-
-    private void advanceFallbacks() {
-        for (Connection c : connections) {
-            if (c.fallback != null) {
-                c.fallback.advance();
-            }
-        }
-    }
-
     /** Spares the oldest dial of each target, because a slow link needs all of its time. */
     private boolean evict(List<Connection> extras) {
         Set<Target> dialled = new HashSet<>();
@@ -174,17 +155,12 @@ final class Pool {
     }
 
     void onOpen(Connection connection, Request hello) {
-        advanceFallbacks(); // first, or a replacement would count as redundant
-        if (connection.isClosed()) {
-            return;
-        }
-        dialer.remember(connection);
         slowLinks.remove(connection.address);
         Endpoint endpoint = endpointOf(connection);
         boolean active = connection.welcome.active();
         if (endpoint != null) {
             endpoint.onOpen(connection);
-        } else if (connection.fallback == null && isRedundant(connection, active)) {
+        } else if (isRedundant(connection, active)) {
             connection.close(null);
             return;
         }
@@ -250,7 +226,6 @@ final class Pool {
         serving.remove(connection);
         Endpoint endpoint = endpointOf(connection);
         if (cause != null && wasOpen) {
-            dialer.remember(connection); // it may have learned its cluster ID since the welcome
             core.events.warn("lost the connection to " + connection.address + ": " + describe(cause));
             core.events.observe(Event.Kind.DISCONNECTED, connection.address, loop.now() - connection.opened, describe(cause));
         }
@@ -337,12 +312,11 @@ final class Pool {
     private void tick() {
         for (Connection c : connections) {
             c.tick();
-            boolean needed = serving.contains(c) || c.isInUse() || c.fallback != null;
+            boolean needed = serving.contains(c) || c.isInUse();
             if (isHealthy() && !needed && loop.running() - c.dialled >= IDLE_EXTRA && endpointOf(c) == null) {
                 c.close(null);
             }
         }
-        advanceFallbacks();
         closeReplaced();
         reroute();
         failUnreachable();

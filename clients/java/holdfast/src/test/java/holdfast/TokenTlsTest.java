@@ -82,7 +82,7 @@ class TokenTlsTest extends ServerTestBase {
         }
     }
 
-    /** The client dials a name's further and remembered IP addresses without a lookup. */
+    /** The client dials a name's further IP addresses without a lookup. */
     @Test
     void dialByIpAddressIsProtected() throws Exception {
         try (ScriptedNode node = new ScriptedNode("n1", "127.0.0.1", 0, ""); Holdfast local = server.builder().authToken(Cluster.TOKEN).build();
