@@ -30,6 +30,7 @@ export class Client {
    * Connects in the background: `ready` waits for that.
    *
    * @param addresses the native addresses of all nodes, "host:port" each, also in one string with commas.
+   * A node without peers is refused unless all of them lead to it.
    * Without them the client reads the environment, as `fromEnv` does. With them it ignores the environment.
    */
   constructor(addresses?: string | readonly string[], options?: ClientOptions);
@@ -84,7 +85,7 @@ export class Client {
    *
    * If only the release fails, it still resolves: the client emits "abandoned", and the lease ends the lock. An error of `work`
    * takes precedence over a loss, but one whose `cause` is the reason of `lock.signal` is replaced by that reason. A failed
-   * release, and a loss that it does not reject with, emit a process warning named HoldfastWarning.
+   * release emits a process warning named HoldfastWarning, and so does a loss, when it happens.
    *
    * A generator function as `work` is a TypeError. An iterator that `work` returns runs without the lock.
    */
@@ -94,7 +95,7 @@ export class Client {
   /**
    * Leader election: runs `work` whenever this client is the one that holds `key`, which is extended by itself, and stands
    * again after a loss. Settles as `work` does once that has ended under the lock. The signal of the options ends the
-   * campaign and aborts `lock.signal`, but running work is awaited.
+   * campaign and aborts `lock.signal`, but running work is awaited. While no node is active, it goes on with a process warning.
    */
   lead<T>(key: string, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
   lead<T>(key: string, options: AcquireOptions | undefined, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
@@ -287,14 +288,20 @@ export interface Holders extends ReadonlyArray<Holder> {
 export interface AcquireOptions {
   /** After it, without an extension, the server takes the key back by itself. Default: the server's, 30,000 if it is not set there. */
   leaseMs?: number | undefined;
-  /** The longest wait in line; 0 = take it now or not at all. Default: no bound. */
+  /**
+   * The longest wait in the queue; 0 = take it now or not at all. Default: no limit. Once such a wait has reached a node, it
+   * goes on through an outage, with a process warning.
+   */
   waitMs?: number | undefined;
   /**
    * Extends the lock in the background at each third of its lease, without keeping the process alive. Default: true, but
    * false if `acquire`, `tryAcquire` or `acquireAll` gets a `leaseMs`.
    */
   autoExtend?: boolean | undefined;
-  /** The longest hold of an extended lock; then the lock is lost and released. Default: 24 hours; `lead`: no bound. */
+  /**
+   * After it, an extended lock counts as lost and is not extended any more. The key is freed when the work returns or the lock
+   * is released, or else with its lease. Default: no limit.
+   */
   maxHoldMs?: number | undefined;
   /** A read lock: any number of shared holders, never beside an exclusive one. Default: false. */
   shared?: boolean | undefined;
@@ -364,7 +371,7 @@ export interface ClientOptions {
   pingTimeoutMs?: number | undefined;
   /** "configured": never connect to other addresses that nodes name, so that the auth token goes nowhere else. Default: "any". */
   follow?: "any" | "configured" | undefined;
-  /** An acquire without a bound on its wait never rejects with NO_ACTIVE. Default: false. */
+  /** An unlimited wait goes on without an active node, even if it has never reached one. Default: false. */
   patience?: boolean | undefined;
 }
 
@@ -391,8 +398,8 @@ export interface ClientEvents {
   /** Another node is the active. */
   active: { node: string };
   /**
-   * A lock was lost. It is not emitted if only the release finds that out. Without a listener or `onLost`, the loss of a lock
-   * that the program releases itself is a process warning.
+   * A lock was lost. It is not emitted if only the release finds that out. A loss is also a process warning, unless the
+   * program releases the lock itself, and has a listener or `onLost`.
    */
   lost: HoldfastError;
   /** A lock that nobody wants any more could not be given back: its lease will end it. */

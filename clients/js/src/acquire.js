@@ -212,8 +212,7 @@ class Acquisition {
    * @param {number} leftMs of it on arrival
    */
   #isOver(leaseMs, leftMs) {
-    const { autoExtend, maxHoldMs } = this.#order;
-    return leftMs <= 0 || (autoExtend && leftMs <= stopMs(leaseMs) && leftMs < maxHoldMs);
+    return leftMs <= (this.#order.autoExtend ? stopMs(leaseMs) : 0);
   }
 
   /**
@@ -235,6 +234,8 @@ class Acquisition {
    */
   #conclude(answer) {
     const { reply } = answer;
+    // It may have a queue position, which outlasts an outage.
+    if ((!reply || reply.status === "M") && this.#order.waitMs === Infinity) this.#trip.patient = true;
     if (!reply || reply.inDoubt) this.#unanswered = answer.connection;
     // Only a delayed copy of an earlier try can replace a request whose ticket was generated.
     // With a caller's ticket, each try that has stalled may do so once.

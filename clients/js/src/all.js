@@ -28,9 +28,11 @@ export async function acquireAll(core, keys, options) {
   // By UTF-8 bytes, as in the other clients. JavaScript's own order differs above U+FFFF.
   const sorted = [...orders].sort((a, b) => Buffer.compare(Buffer.from(a.key), Buffer.from(b.key)));
   const deadline = runningTime() + (orders[0]?.waitMs ?? 0);
+  let { patience } = core.settings;
   do {
-    const holds = await gather(core, sorted, deadline);
+    const holds = await gather(core, sorted, deadline, patience);
     if (holds) return bundle(orders.map((order) => new Lock(/** @type {Hold} */ (holds.get(order)))));
+    patience = true; // a node has been reached
   } while (runningTime() < deadline);
   throw new HoldfastError("NOT_ACQUIRED", "keys not acquired: one was lost before the last was granted");
 }
@@ -56,9 +58,10 @@ function readOrders(keys, options) {
  * @param {Core} core
  * @param {Order[]} orders
  * @param {number} deadline
+ * @param {boolean} patience whether an unlimited wait for the first key outlasts an outage, as those for later keys do
  * @returns {Promise<Map<Order, Hold> | null>} null if one was lost on the way; then nothing is held
  */
-async function gather(core, orders, deadline) {
+async function gather(core, orders, deadline, patience) {
   /** @type {Map<Order, Hold>} */
   const holds = new Map();
   const signal = orders[0]?.signal;
@@ -71,7 +74,7 @@ async function gather(core, orders, deadline) {
     for (let ahead = MAX_AHEAD; holds.size < orders.length;) {
       const order = orders[holds.size];
       const waitMs = Math.max(Math.ceil(deadline - runningTime()), 0);
-      holds.set(order, await take(core, { ...order, waitMs }));
+      holds.set(order, await take(core, { ...order, waitMs }, patience || holds.size > 0));
       const later = orders.slice(holds.size, holds.size + ahead);
       // Two calls that cannot wait could each take one of the keys, and both fail.
       if (later.length < 2 || runningTime() >= deadline) continue;
@@ -95,9 +98,10 @@ async function gather(core, orders, deadline) {
 /**
  * @param {Core} core
  * @param {Order} order
+ * @param {boolean} [patient]
  */
-function take(core, order) {
-  return acquire(core, { ...order, gathering: true, onLost: undefined });
+function take(core, order, patient) {
+  return acquire(core, { ...order, gathering: true, onLost: undefined }, { patient });
 }
 
 /**

@@ -3,6 +3,7 @@ import { afterRunning, now } from "./clock.js";
 import { Connection } from "./connection.js";
 import { serverError, tooOldError } from "./errors.js";
 import { identityOf } from "./identity.js";
+import { sharedLookup } from "./lookup.js";
 import { watchHandshake } from "./slowlinks.js";
 import { connectTls } from "./tls.js";
 import { tlsFor } from "./tokentls.js";
@@ -35,10 +36,9 @@ const SOFTWARE = "holdfast-js/0.4.0"; // tools/version.sh writes the version
 /**
  * @typedef {object} Hooks
  * @property {(abort: (reason: Error) => void) => void} onSocket is given what ends the attempt
- * @property {() => void} [onResolved] the lookup of the name has succeeded
  * @property {() => boolean} isIdle
- * @property {Set<string>} [slowLinks] see slowlinks.js
- * @property {(found: import("./identity.js").Identity) => string} refusal why the node that sent the welcome is refused, or ""
+ * @property {Set<string>} slowLinks see slowlinks.js
+ * @property {(found: import("./identity.js").Identity) => void} admit throws if the node that sent the welcome is refused
  */
 
 /**
@@ -49,7 +49,7 @@ const SOFTWARE = "holdfast-js/0.4.0"; // tools/version.sh writes the version
  * @param {Hooks} hooks
  * @returns {Promise<Connection>}
  */
-export function dial(address, settings, { onSocket, onResolved, isIdle, refusal, slowLinks }) {
+export function dial(address, settings, { onSocket, isIdle, admit, slowLinks }) {
   return new Promise((resolve, reject) => {
     const tls = tlsFor(settings, address.host);
     const { socket, verify } = open(address, tls);
@@ -75,8 +75,7 @@ export function dial(address, settings, { onSocket, onResolved, isIdle, refusal,
 
     socket.unref(); // what keeps the process alive is a call under way: see core.js
     socket.once("connect", () => socket.unref()); // for each further address of a name Node makes a new, referenced handle
-    if (tls && slowLinks) socket.once("connect", () => watchHandshake(socket, address.name, slowLinks));
-    socket.once("lookup", (error) => error || onResolved?.());
+    if (tls) socket.once("connect", () => watchHandshake(socket, address.name, slowLinks));
     socket.once("end", () => socket.destroy()); // after a reset, Bun may never emit "close"
     socket.setNoDelay(true);
     socket.setKeepAlive(true, settings.pingIntervalMs);
@@ -98,10 +97,9 @@ export function dial(address, settings, { onSocket, onResolved, isIdle, refusal,
         if (!welcome) return;
         checkWelcome(welcome);
         const identity = identityOf(welcome);
-        const reason = refusal(identity);
-        if (reason) throw new Error(reason);
+        admit(identity);
         stopWaiting();
-        slowLinks?.delete(address.name);
+        slowLinks.delete(address.name);
         socket.off("data", onData).off("close", onClose); // a late error is followed by a close, which counts then
         resolve(new Connection({ socket, reader, welcome, identity, sent, authToken, address: address.name }, settings));
       } catch (error) {
@@ -120,8 +118,9 @@ export function dial(address, settings, { onSocket, onResolved, isIdle, refusal,
  */
 function open({ host, port, ip }, tls) {
   const onread = reuseReadBuffer((chunk) => opened.socket.emit("data", chunk));
+  const lookup = tls?.lookup ?? sharedLookup;
   // Try every address of a name, whatever the process's default: "localhost" may be ::1 first, and the node on 127.0.0.1.
-  const options = { host: ip ?? host, port, autoSelectFamily: true, autoSelectFamilyAttemptTimeout: 1000, onread };
+  const options = { host: ip ?? host, port, lookup, autoSelectFamily: true, autoSelectFamilyAttemptTimeout: 1000, onread };
   const opened = tls ? connectTls(host, tls, options) : { socket: net.connect(options) };
   return opened;
 }

@@ -17,12 +17,6 @@ import { AT_LEAST, FIND_ONLY, RETRY, slotNumbersOf, TRY } from "./wire.js";
 /** Keeps tiny leases from turning extensions into load. */
 const LEAST_TRY_MS = 10;
 
-/**
- * How far the last extension reaches beyond the maximum hold. A node subtracts the time of a commit from the lease in its
- * response, so the exact rest would never reach it.
- */
-const MAX_HOLD_MARGIN_MS = 1000;
-
 const BAD_ARGUMENT = 4;
 
 /**
@@ -69,6 +63,7 @@ export class Hold {
   /** @type {HoldfastError | null} */
   #error = null;
   #over = false;
+  #hasWarned = false;
   #unfollow = () => {};
 
   /**
@@ -89,7 +84,8 @@ export class Hold {
     this.slotNumbers = slotNumbersOf(reply);
     this.#lease = new Lease(since, leaseMs, heard + order.maxHoldMs, order.autoExtend);
     this.#grantedOn = connection;
-    this.#carriers = this.#tied ? new Set([connection]) : null;
+    this.#carriers = this.#tied ? new Set() : null;
+    this.#addCarrier(connection);
     if (order.bound) this.#bind(connection.binding, reply.epoch);
     const { onContended } = order;
     if (onContended) this.#hints = new Hints((waiters) => this.ended ?? onContended(new Lock(this), waiters));
@@ -101,7 +97,7 @@ export class Hold {
 
   /** Surely held until then, if it is neither released nor taken away. */
   get until() {
-    return this.#lease.until;
+    return this.#lease.cappedUntil;
   }
 
   get key() {
@@ -167,14 +163,13 @@ export class Hold {
   // Its end.
 
   #expire() {
-    if (this.#lease.final) return this.loseAndRelease("max-hold");
-    if (this.#order.autoExtend) this.#core.awaitStop(this);
-    this.lose("expired");
+    if (this.#order.autoExtend) this.#core.awaitStop(this, this.#lease.until);
+    this.lose(this.#lease.hasReachedMaxHold(now()) ? "max-hold" : "expired");
   }
 
-  /** Whether it has expired here, and the program has not released it since. The server may still hold it. */
+  /** Whether its time is over here, and the program has not released it since. The server may still hold it. */
   get #awaitsRelease() {
-    return this.#error?.reason === "expired" && !this.#release;
+    return ["expired", "max-hold"].includes(this.#error?.reason ?? "") && !this.#release;
   }
 
   get roster() {
@@ -216,7 +211,17 @@ export class Hold {
     const heard = this.#core.tell("lost", error);
     const { onLost, block, gathering } = this.#order;
     if (onLost) defer(() => onLost(error));
-    else if (this.lost && !heard && !block && !gathering) warn(error.message); // it may never be released
+    if (this.lost && !gathering && (block || !(heard || onLost))) this.warnOfLoss(error);
+  }
+
+  /**
+   * Warns, unless it has done so.
+   *
+   * @param {Error} loss
+   */
+  warnOfLoss(loss) {
+    if (!this.#hasWarned) warn(loss.message);
+    this.#hasWarned = true;
   }
 
   /** @param {HoldfastError | null} error null: released */
@@ -229,6 +234,7 @@ export class Hold {
     this.#core.byKey.remove(this);
     this.#alarm.set(Infinity);
     this.#binding?.remove(this);
+    for (const { carried } of this.#carriers ?? []) carried.delete(this);
     this.#unfollow();
     this.#controller?.abort(this.ended);
   }
@@ -259,8 +265,7 @@ export class Hold {
     const { key, token } = this;
     if (this.#error?.code === "LOST") {
       this.#core.stopping.delete(this);
-      // By the server's clock it may be held for a little longer.
-      if (this.#error.reason === "expired") this.#core.giveBack(this.#request, this.#token);
+      if (this.#awaitsRelease) this.#core.giveBack(this.#request, this.#token);
       throw this.#error;
     }
     const { releasing } = this.#core;
@@ -378,7 +383,7 @@ export class Hold {
     try {
       await trip.repeat((connection) => {
         if (!this.held) throw this.ended;
-        shorten ??= !atLeast && leaseMs > 0 && now() + leaseMs < this.until;
+        shorten ??= !atLeast && leaseMs > 0 && now() + leaseMs < this.#lease.until;
         const call = this.#sendExtension(connection, leaseMs, shorten);
         trip.until = this.#lease.heldUntil;
         return trip.response(connection, call);
@@ -399,15 +404,13 @@ export class Hold {
    * @returns {Call}
    */
   #sendExtension(connection, leaseMs, shorten) {
-    const time = now();
     leaseMs = this.#core.floors.clamp(this.#token, leaseMs, connection);
     const wantedMs = leaseMs || connection.welcome.defaultLeaseMs || 0;
-    const leftMs = Math.max(Math.ceil(this.#lease.maxUntil + MAX_HOLD_MARGIN_MS - time), 1);
-    const extension = this.#lease.begin(time, Math.min(wantedMs, leftMs), shorten);
+    const extension = this.#lease.begin(now(), wantedMs, shorten);
     const drops = this.#beginMove(connection);
     this.#arm();
     return connection.send(
-      { op: "E", key: this.key, token: this.#token, leaseMs: leftMs < wantedMs ? leftMs : leaseMs, options: shorten ? 0 : AT_LEAST },
+      { op: "E", key: this.key, token: this.#token, leaseMs, options: shorten ? 0 : AT_LEAST },
       (answer) => {
         this.#lease.finish(extension, answer);
         this.#extended(answer, drops);
@@ -441,6 +444,13 @@ export class Hold {
     return this.#order.bound || this.#order.onContended !== undefined;
   }
 
+  /** @param {Connection} connection */
+  #addCarrier(connection) {
+    if (!this.#carriers) return;
+    this.#carriers.add(connection);
+    connection.carried.set(this, this);
+  }
+
   /**
    * Has the lock reattached if it may be on a connection that has ended or no longer leads to the active node.
    *
@@ -448,6 +458,7 @@ export class Hold {
    */
   adrift(connection) {
     if (!this.#carriers?.delete(connection) || this.#over) return;
+    connection.carried.delete(this);
     this.#drops++;
     this.#detached = true;
     this.#arm();
@@ -477,7 +488,7 @@ export class Hold {
    */
   #beginMove(connection) {
     const drops = this.#drops;
-    this.#carriers?.add(connection);
+    this.#addCarrier(connection);
     if (connection.ended) this.adrift(connection);
     return drops;
   }

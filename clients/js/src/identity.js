@@ -2,6 +2,7 @@
 
 /**
  * @typedef {object} Identity
+ * @property {string} [node] its name
  * @property {string} [cluster] as last reported; absent or empty = not stated
  * @property {string} [instance] identifies the process
  * @property {boolean} [active] according to the welcome
@@ -11,8 +12,8 @@
  * @param {import("./wire.js").Reply} welcome
  * @returns {Identity}
  */
-export function identityOf({ cluster, http = "", role }) {
-  return { cluster, instance: /#([^#]+)$/.exec(http)?.[1], active: role === "A" };
+export function identityOf({ node, cluster, http = "", role }) {
+  return { node, cluster, instance: /#([^#]+)$/.exec(http)?.[1], active: role === "A" };
 }
 
 /**
@@ -37,18 +38,4 @@ export function redirectRefusal(source, target) {
   if (source.cluster && !target.cluster) return "it states no cluster ID, so it is a standalone node or still starting";
   if (!source.cluster || !target.cluster || source.cluster === target.cluster) return "";
   return `it belongs to another cluster: its cluster ID is ${target.cluster}, and the redirecting node's is ${source.cluster}`;
-}
-
-/**
- * Why a connection to `old` must not be given up for one to `target`, or "" if it may. A standby's redirect back could take
- * longer than a bound lock lasts, and a starting node would pass for another cluster.
- *
- * @param {Identity} old
- * @param {Identity} target
- * @param {boolean} serving whether `old` is the active node
- * @returns {string}
- */
-export function moveRefusal(old, target, serving) {
-  const refused = !target.active && (!target.cluster || (serving && target.cluster === old.cluster));
-  return refused ? "it may be a standby of the connected cluster" : "";
 }

@@ -10,7 +10,7 @@
 // - A request whose connection dropped, or that is in doubt, stays unanswered for ever.
 //
 // An extended lock counts as lost at `heldUntil`, a little before `until`, so that its holder can stop while it still has
-// the key.
+// the key. A maximum hold can only make that earlier, and does not change the lease.
 
 const MAX_STOP_MS = 5000;
 
@@ -35,20 +35,22 @@ export class Lease {
   #inFlight = [];
   #droppedMs = Infinity; // the shortest plain extension that will never be answered
   #extended;
+  #maxUntil;
+  #expiresAt; // `heldUntil` without a maximum hold
 
   /**
    * @param {number} start
    * @param {number} lengthMs
-   * @param {number} maxUntil the end of the longest hold
+   * @param {number} maxUntil the end of the maximum hold
    * @param {boolean} extended
    */
   constructor(start, lengthMs, maxUntil, extended) {
-    this.until = Math.min(start + lengthMs, maxUntil);
+    this.until = start + lengthMs;
     /** The length that sets the renewal margin. */
     this.lengthMs = lengthMs;
-    this.maxUntil = maxUntil;
+    this.#maxUntil = maxUntil;
     this.#extended = extended;
-    this.heldUntil = this.#noticeAt;
+    this.#expiresAt = this.#noticeAt;
   }
 
   /**
@@ -57,17 +59,30 @@ export class Lease {
    * @returns {number}
    */
   get #noticeAt() {
-    return this.#extended && !this.final ? this.until - stopMs(this.lengthMs) : this.until;
+    return this.#extended ? this.until - stopMs(this.lengthMs) : this.until;
   }
 
-  /** Whether it has reached the end of the longest hold. */
-  get final() {
-    return this.until >= this.maxUntil;
+  get heldUntil() {
+    return Math.min(this.#expiresAt, this.#maxUntil);
+  }
+
+  /** `until` as the program sees it. */
+  get cappedUntil() {
+    return Math.min(this.until, this.#maxUntil);
+  }
+
+  /**
+   * Whether the maximum hold is over, and ended before the lease did.
+   *
+   * @param {number} time
+   */
+  hasReachedMaxHold(time) {
+    return this.#maxUntil <= Math.min(time, this.#expiresAt);
   }
 
   /** When an automatic extension is due. */
   get renewAt() {
-    return this.final ? Infinity : this.until - (this.lengthMs * 2) / 3;
+    return this.until - (this.lengthMs * 2) / 3;
   }
 
   /** The shortest lease that a request may yet set. */
@@ -102,7 +117,7 @@ export class Lease {
     if (time + extension.capMs < this.until) {
       this.until = time + lengthMs;
       this.lengthMs = lengthMs;
-      this.heldUntil = this.#noticeAt;
+      this.#expiresAt = this.#noticeAt;
     }
     return extension;
   }
@@ -121,8 +136,8 @@ export class Lease {
       const lengthMs = Math.min(extension.limitMs, reply.leaseMs ?? 0);
       // A response that gains nothing keeps the renewal margin, unless renewal was due: it would be repeated at once.
       if (sent + lengthMs >= this.until || sent >= this.renewAt) this.lengthMs = lengthMs;
-      this.until = Math.min(Math.max(this.until, sent + lengthMs), this.maxUntil);
-      this.heldUntil = Math.max(this.heldUntil, this.#noticeAt); // a late response with a long lease must not end the lock
+      this.until = Math.max(this.until, sent + lengthMs);
+      this.#expiresAt = Math.max(this.#expiresAt, this.#noticeAt); // a late response with a long lease must not end the lock
     }
   }
 }

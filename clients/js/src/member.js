@@ -2,8 +2,6 @@ import { after, now, stalledMs } from "./clock.js";
 import { dial } from "./dial.js";
 import { matches, redirectRefusal } from "./identity.js";
 import { dialOverlapping } from "./overlap.js";
-import { redial } from "./redial.js";
-import { Relocator } from "./relocate.js";
 import { seekSuccessor } from "./succession.js";
 import { tlsFor } from "./tokentls.js";
 
@@ -40,7 +38,6 @@ export class Member {
 
   #roster;
   #settings;
-  #relocator;
   #spare;
   #wanted = false; // somebody asked for a dial after the last one had begun
   #wake = () => {};
@@ -66,7 +63,6 @@ export class Member {
     this.#spare = spare;
     this.#roster = roster;
     this.#settings = settings;
-    this.#relocator = new Relocator(address, settings, { isIdle: roster.isIdle, refusal: (found) => this.#refusal(found) });
   }
 
   /** Returns once the roster is closed or, for a followed address, when its connection has ended. */
@@ -86,21 +82,19 @@ export class Member {
       await this.#serve(await this.#connect());
       return true;
     } catch (error) {
-      this.#relocator.discardLookup();
       this.#roster.unreachable(this, /** @type {Error} */ (error));
       return false;
     }
   }
 
   /**
-   * Puts a connection to use, and returns when it and any replacement have ended.
+   * Puts a connection to use, and returns when it has ended.
    *
    * @param {import("./connection.js").Connection} connection
    * @returns {Promise<void>}
    */
   async #serve(connection) {
     this.#wanted = false;
-    this.#roster.remembered.add(this.address, connection.ip, connection.identity);
     // A node whose connections are all silent gets one scout, so that they do not accumulate when it is only paused.
     const isDuplicate = this.#roster.members.some(
       ({ scout, connection: other }) => other?.name === connection.name && (scout || !other.silent),
@@ -110,7 +104,7 @@ export class Member {
       connection.end(duplicate);
       throw duplicate;
     }
-    const ended = new Promise((resolve) => {
+    await new Promise((resolve) => {
       this.#abort = (reason) => connection.end(reason);
       this.#roster.joined(this, connection);
       connection.start({
@@ -118,29 +112,12 @@ export class Member {
         served: () => this.#roster.serves(connection),
         silent: () => seekSuccessor(this.#roster, connection),
         ended: (reason) => {
-          this.#relocator.stop(reason);
           this.#roster.left(this, reason);
           if (connection.tokenReplaced) this.want();
           resolve(undefined);
         },
       });
     });
-    /** @type {Promise<void> | undefined} */
-    let replacement;
-    if (connection.isFallback) {
-      this.#relocator.findReplacement(connection).then((fresh) => {
-        if (connection.ended) {
-          fresh?.end(new Error("the connection to replace has ended"));
-        } else if (fresh) {
-          this.#roster.relocating(this, connection, fresh);
-          replacement = this.#serve(fresh);
-        }
-      });
-    } else {
-      this.#relocator.discardLookup();
-    }
-    await ended;
-    await replacement;
   }
 
   #connect() {
@@ -171,18 +148,21 @@ export class Member {
 
   /** @param {import("./overlap.js").Attempt} attempt */
   #dialOnce(attempt) {
-    /** @type {import("./dial.js").Hooks} */
-    const hooks = { onSocket: (abort) => (attempt.abort = abort), isIdle: this.#roster.isIdle, refusal: (found) => this.#refusal(found) };
-    hooks.slowLinks = this.#roster.slowLinks;
-    const last = this.address.ip ? undefined : this.#roster.remembered.get(this.address);
-    return last ? redial(this.address, last, this.#settings, hooks) : dial(this.address, this.#settings, hooks);
+    const { isIdle, slowLinks } = this.#roster;
+    const onSocket = (/** @type {(reason: Error) => void} */ abort) => (attempt.abort = abort);
+    return dial(this.address, this.#settings, { onSocket, isIdle, slowLinks, admit: (found) => this.#admit(found) });
   }
 
-  /** @param {import("./identity.js").Identity} found */
-  #refusal(found) {
+  /**
+   * Throws if the node that sent a welcome is refused.
+   *
+   * @param {import("./identity.js").Identity} found
+   */
+  #admit(found) {
     const reason = this.redirector && redirectRefusal(this.redirector, found);
-    if (reason) return reason;
-    return this.address.instance && !matches(this.address, found) ? "not a node of the cluster that reported this address" : "";
+    if (reason) throw new Error(reason);
+    if (this.address.instance && !matches(this.address, found)) throw new Error("not a node of the cluster that reported this address");
+    this.#roster.listed.admit(this.address.name, found);
   }
 
   /**

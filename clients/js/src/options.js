@@ -341,11 +341,11 @@ export function readDelay(options) {
 /**
  * @param {string} key
  * @param {unknown} given
- * @param {{ block?: boolean, leading?: boolean, trying?: boolean }} how block: extended even if it names a lease;
- * leading: without a longest hold unless one is given; trying: for tryWithLock
+ * @param {{ block?: boolean, trying?: boolean }} how block: extended even if it names a lease;
+ * trying: for tryWithLock
  * @returns {Order}
  */
-export function readAcquireOptions(key, given, { block = false, leading = false, trying = false } = {}) {
+export function readAcquireOptions(key, given, { block = false, trying = false } = {}) {
   readKey(key);
   const options = checkNames(given, trying ? TRY_OPTIONS : ACQUIRE_OPTIONS);
   const shared = readTyped(options, "shared", "boolean", false);
@@ -358,7 +358,7 @@ export function readAcquireOptions(key, given, { block = false, leading = false,
   if (ticket && !block && leaseMs === 0 && options.autoExtend === undefined) {
     throw invalid("ticket", "pass leaseMs or autoExtend too, because its grant can be handed on; or use withLock");
   }
-  if (trying && !autoExtend) throw invalid("autoExtend", "false; tryWithLock always extends, until maxHoldMs");
+  if (trying && !autoExtend) throw invalid("autoExtend", "false; tryWithLock always extends");
   if (!Number.isInteger(slots)) throw invalid("slots", `${slots}; must be a whole number`);
   if (shared && slots > 1) throw invalid("slots", `${slots} together with shared: a semaphore has no shared mode`);
   if (!Number.isInteger(weight)) throw invalid("weight", `${weight}; must be a whole number`);
@@ -368,7 +368,7 @@ export function readAcquireOptions(key, given, { block = false, leading = false,
   if (options.maxHoldMs !== undefined && !autoExtend) {
     throw invalid("maxHoldMs", "needs autoExtend; without it the lease ends the lock");
   }
-  const maxHoldMs = readNumber(options, "maxHoldMs", 1, Infinity, autoExtend && !leading ? DAY_MS : Infinity);
+  const maxHoldMs = readNumber(options, "maxHoldMs", 1, Infinity, Infinity);
   const holdAtLeastMs = readMs(options, "holdAtLeastMs", 0);
   if (holdAtLeastMs > Math.ceil(maxHoldMs)) throw invalid("holdAtLeastMs", `${holdAtLeastMs} is more than maxHoldMs, which is ${maxHoldMs}`);
   if (holdAtLeastMs > 0 && options.bound) throw invalid("holdAtLeastMs", "not together with bound; a bound lock ends with its connection");

@@ -1,10 +1,11 @@
 import { now, runningTime } from "./clock.js";
 import { isPortError } from "./dial.js";
 import { HoldfastError } from "./errors.js";
-import { matches, redirectRefusal } from "./identity.js";
+import { redirectRefusal } from "./identity.js";
+import { ListedInstances, NoPeersError } from "./listed.js";
 import { Member, MIN_REDIAL_MS } from "./member.js";
 import { parseAddress } from "./options.js";
-import { Remembered } from "./remembered.js";
+import { OutageLog } from "./outage.js";
 import { Scouts } from "./scouts.js";
 import { Search } from "./search.js";
 
@@ -38,7 +39,7 @@ export class Roster {
    * @type {Set<string>}
    */
   slowLinks = new Set();
-  remembered = new Remembered();
+  outageLog = new OutageLog();
   search = new Search(this);
 
   #settings;
@@ -86,6 +87,7 @@ export class Roster {
     this.#settings = settings;
     this.#events = events;
     this.isIdle = events.isIdle;
+    this.listed = new ListedInstances(settings.addresses);
     this.scouts = new Scouts(this, settings);
   }
 
@@ -251,32 +253,6 @@ export class Roster {
   }
 
   /**
-   * Ends a member's connection, which `fresh` is about to replace. If a configured name has left a cluster, the client also
-   * leaves the nodes that it has found through that name.
-   *
-   * @param {Member} member
-   * @param {Connection} old
-   * @param {Connection} fresh
-   */
-  relocating(member, old, fresh) {
-    const leavesCluster = this.#settings.addresses.some(({ name }) => name === old.address) && !matches(old.identity, fresh.identity);
-    for (const { connection, followed } of [...this.#members]) {
-      const dependent = followed || connection?.address === old.address;
-      if (connection && (connection === old || (leavesCluster && dependent && matches(old.identity, connection.identity)))) {
-        connection.superseded = true;
-        connection.end(new Error(`${old.address} leads to ${fresh.ip} now`));
-      }
-    }
-    if (leavesCluster) {
-      this.scouts.setNodes("");
-      for (const other of this.#members) { // its dial may end in the old cluster
-        if (other.followed && !other.connection) other.close(new Error(`${old.address} has moved`));
-      }
-    }
-    if (member.followed) this.#members.push(member); // it was removed with its connection
-  }
-
-  /**
    * The connections to the active, if a new one leads to another node that says it is the active. While a cluster is split
    * both may be right, and locks are known only where they were taken: so the client stays, unless the first turns out to be
    * silent.
@@ -297,7 +273,6 @@ export class Roster {
     member.connection = null;
     member.error = reason;
     if (connection.name === this.active && !this.connections().some(({ name }) => name === this.active)) {
-      this.remembered.add(member.address, connection.ip, connection.identity); // the name may also lead to standbys
       this.#forgetActive();
       this.search.forget();
     }
@@ -325,8 +300,11 @@ export class Roster {
    * @param {Error} error
    */
   attemptFailed(member, error) {
+    // A new standalone node may be accepted at the next address. That excuses one failure, so that calls still end.
+    const isExcused = isNewInstance(error) && !isNewInstance(member.error);
     member.error = error;
-    if (!member.scout) this.failures++;
+    if (!member.scout && !isExcused) this.failures++;
+    if (isNewInstance(error)) this.redial(MIN_REDIAL_MS);
     if (member.redirector) this.#redirectFailed(member.address.name, messageOf(error));
     this.tellChange();
   }
@@ -350,7 +328,6 @@ export class Roster {
       this.moved(connection, push.address, push.node);
     } else if (push.op === "N") {
       this.scouts.setNodes(push.nodes ?? "", push.cluster);
-      this.scouts.rememberAdvertised(connection);
       this.#relist();
     } else {
       this.#events.pushed(connection, push);
@@ -388,6 +365,7 @@ export class Roster {
    * @param {Connection} connection
    */
   serves(connection) {
+    this.outageLog.served(now());
     if ((connection.name === this.active && this.#hops === 0) || connection.ended) return;
     this.#hops = 0;
     this.#setActive(connection.name);
@@ -527,6 +505,9 @@ export class Roster {
     for (const watcher of watchers) watcher();
   }
 }
+
+/** @param {Error | null} error */
+const isNewInstance = (error) => error instanceof NoPeersError && error.isNewInstance;
 
 /** @param {Error & { errors?: Error[] }} error */
 function messageOf(error) {

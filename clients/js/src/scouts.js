@@ -1,7 +1,7 @@
-import dns from "node:dns";
 import net from "node:net";
 import { afterRunning, now } from "./clock.js";
 import { CONNECT_TIMEOUT_MS } from "./dial.js";
+import { sharedLookup } from "./lookup.js";
 import { Member, MIN_REDIAL_MS } from "./member.js";
 import { parseAddress } from "./options.js";
 
@@ -76,7 +76,7 @@ export class Scouts {
       if (this.#initialLookups.delete(address)) this.#roster.tellChange();
     };
     const cancel = afterRunning(CONNECT_TIMEOUT_MS, tried);
-    const lookup = /** @type {typeof dns.lookup} */ (this.#settings.tls?.lookup ?? dns.lookup);
+    const lookup = /** @type {typeof sharedLookup} */ (this.#settings.tls?.lookup ?? sharedLookup);
     lookup(address.host, { all: true }, (error, found) => {
       cancel();
       tried();
@@ -101,17 +101,6 @@ export class Scouts {
     for (const [, name, text, instance] of listed.matchAll(/([^ =]+)=([^ #]+)#(\S+)/g)) {
       const address = parseAddress(text);
       if (address && this.#nodes.size < MAX_NODES) this.#nodes.set(name, { ...address, instance, cluster });
-    }
-  }
-
-  /**
-   * Remembers the IP address of a connection under the address that the list has for its node.
-   *
-   * @param {import("./connection.js").Connection} connection
-   */
-  rememberAdvertised(connection) {
-    for (const address of this.#nodes.values()) {
-      if (address.instance === connection.identity.instance) this.#roster.remembered.addAdvertised(address, connection);
     }
   }
 

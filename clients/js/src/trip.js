@@ -67,7 +67,7 @@ export class Trip {
   until;
   /** Like `until`, but in running time. */
   deadline;
-  /** Failures do not end it. */
+  /** Failures do not end it. An acquire warns instead. */
   patient;
   /** A request was sent whose outcome nobody knows. */
   unsure = false;
@@ -91,6 +91,7 @@ export class Trip {
 
   #pauses = new Pauses();
   #since = Infinity; // since when no node has served, in running time
+  #servedAt = now(); // or when it began
   #drops = 0; // connections that were lost with the request; see #dropped
   #droppedAt = -Infinity; // when the last of them was counted
   #late = 0; // requests that were not answered in time
@@ -232,25 +233,34 @@ export class Trip {
   }
 
   /**
-   * Throws if the trip is to be given up: every registered connection has been tried, or those that stand have not served
-   * for long.
+   * Gives up if every registered connection has been tried, or those that stand have not served for long.
    *
    * @param {boolean} answering
+   * @param {() => Error} [explain]
    */
-  #judge(answering) {
+  #judge(answering, explain) {
     const { roster } = this.#core;
     if (roster.refusal) throw this.noActive();
-    if (this.patient) return;
     const tried = answering
       ? runningTime() - this.#since >= this.#searchMs
       : roster.failures - this.#failuresBefore >= roster.configured && roster.failoverMs() === 0 && !roster.untried;
-    if (tried) throw this.noActive();
+    if (tried) this.#giveUpUnlessPatient(explain);
   }
 
-  /** Lets a moment pass before a node is asked again that serves nobody for now. */
-  async pause() {
+  /** @param {() => Error} explain */
+  #giveUpUnlessPatient(explain = () => this.noActive()) {
+    if (!this.patient) throw explain();
+    if (this.#acquiring) this.#core.roster.outageLog.report(this.#servedAt, explain);
+  }
+
+  /**
+   * Lets a moment pass before a node is asked again that serves nobody for now.
+   *
+   * @param {() => Error} [explain] why no node serves
+   */
+  async pause(explain) {
     this.#since = Math.min(this.#since, runningTime());
-    this.#judge(true);
+    this.#judge(true, explain);
     await this.#sleep(this.#pauses.next());
   }
 
@@ -260,12 +270,14 @@ export class Trip {
    * @param {import("./wire.js").Reply} reply
    */
   async #backOff(reply) {
-    try {
-      await this.pause();
-    } catch (error) {
-      if (!(error instanceof HoldfastError) || error.code !== "NO_ACTIVE") throw error;
+    const explain = () => {
       const cause = serverError(reply, reply.key);
-      throw new HoldfastError("NO_ACTIVE", cause.message, { cause });
+      return new HoldfastError("NO_ACTIVE", cause.message, { cause });
+    };
+    try {
+      await this.pause(explain);
+    } catch (error) {
+      throw error instanceof HoldfastError && error.code === "NO_ACTIVE" ? explain() : error;
     }
   }
 
@@ -283,7 +295,7 @@ export class Trip {
       this.#drops++;
       this.#droppedAt = now();
     }
-    if (!this.patient && this.#drops > this.#core.roster.configured) throw this.noActive();
+    if (this.#drops > this.#core.roster.configured) this.#giveUpUnlessPatient();
     if (this.#core.roster.pick()) await this.#sleep(DROP_PAUSE_MS);
   }
 
@@ -295,6 +307,8 @@ export class Trip {
    */
   #forgive(sent, longMs) {
     if (now() - sent < longMs) return;
+    this.#servedAt = now();
+    this.#core.roster.outageLog.served(sent);
     this.#pauses = new Pauses();
     this.#drops = 0;
     this.#droppedAt = -Infinity;

@@ -45,7 +45,10 @@ export async function acquireAndRun(core, order, work) {
     if (core.closing) hold?.abandon(); // only background releases are still sent
     else if (hold) await release(core, hold);
     order.signal?.throwIfAborted(); // its reason may be the error of another lock
-    return notStarted(order.key, /** @type {HoldfastError} */ (error));
+    const result = notStarted(order.key, /** @type {HoldfastError} */ (error));
+    if (hold?.lost) hold.warnOfLoss(/** @type {HoldfastError} */ (result.error));
+    else if (result.outcome === "unavailable") warn(`"${order.key}": unavailable: ${result.error.message}`); // the caller may ignore the result
+    return result;
   }
   hold.follow(order.signal);
   return run(core, hold, work);
@@ -61,12 +64,12 @@ export async function acquireAndRun(core, order, work) {
 function notStarted(key, error) {
   const { code, cause, serverCode = 0 } = error;
   if (isPortError(cause)) throw error;
-  if (code === "NOT_ACQUIRED") return failure(cause ? "unavailable" : "busy", key, error);
-  if (code === "NO_ACTIVE" || PASSING.includes(serverCode)) return failure("unavailable", key, error);
+  if (code === "NOT_ACQUIRED") return failure(cause ? "unavailable" : "busy", error);
+  if (code === "NO_ACTIVE" || PASSING.includes(serverCode)) return failure("unavailable", error);
   if (code !== "LOST" && code !== "RELEASED") throw error;
   // LOST would suggest that the work has run.
   const message = `"${key}" not acquired: ${error.message}`;
-  return failure("unavailable", key, new HoldfastError("NOT_ACQUIRED", message, { cause: error, key }));
+  return failure("unavailable", new HoldfastError("NOT_ACQUIRED", message, { cause: error, key }));
 }
 
 /**
@@ -83,14 +86,15 @@ async function run(core, hold, work) {
     value = await work(new Lock(hold));
   } catch (error) {
     const loss = await release(core, hold);
-    if (loss && reportsLoss(error, hold)) return failure("lost", hold.key, loss);
-    if (loss) warn(loss.message);
+    if (loss) hold.warnOfLoss(loss);
+    if (loss && reportsLoss(error, hold)) return failure("lost", loss);
     throw error;
   } finally {
     core.leave();
   }
   const loss = await release(core, hold);
-  return loss ? failure("lost", hold.key, loss) : { outcome: "done", error: null, get: () => value };
+  if (loss) hold.warnOfLoss(loss);
+  return loss ? failure("lost", loss) : { outcome: "done", error: null, get: () => value };
 }
 
 /**
@@ -126,12 +130,10 @@ export function reportsLoss(error, { key, token }) {
 
 /**
  * @param {"busy" | "unavailable" | "lost"} outcome
- * @param {string} key
  * @param {HoldfastError} error
  * @returns {Result}
  */
-function failure(outcome, key, error) {
-  if (outcome !== "busy") warn(`"${key}": ${outcome}: ${error.message}`); // the caller may ignore the result
+function failure(outcome, error) {
   return {
     outcome,
     error: /** @type {import("../index.js").HoldfastError} */ (error),

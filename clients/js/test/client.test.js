@@ -15,6 +15,7 @@ import { promisify } from "node:util";
 import { Client, HoldfastError, tryWithLock } from "../src/index.js";
 import { Node, until } from "./nodes.js";
 import { random } from "./random.js";
+import { ScriptedNode } from "./scripted.js";
 
 const node = new Node();
 /** @type {Client} */
@@ -309,10 +310,12 @@ test("no node can be reached", async () => {
   await lonely.close();
 });
 
-test("an address that fails again and again does not stand for one that was not tried to its end yet", async () => {
+test("an address that fails again and again does not stand for one that was not tried to its end yet", async (t) => {
+  const clustered = new ScriptedNode("n1", { active: true });
+  const [host, port] = (await clustered.start()).split(":");
+  t.after(() => clustered.kill());
   const server = createServer(async (socket) => {
     await sleep(500);
-    const [host, port] = node.address.split(":");
     const onward = connect(Number(port), host);
     for (const end of [socket, onward]) end.on("error", () => {});
     socket.pipe(onward).pipe(socket);
@@ -410,11 +413,14 @@ test("what the server refuses", async () => {
   });
 });
 
-test("a client that was closed leaves nothing open", async () => {
+test("a client that was closed leaves nothing open", async (t) => {
+  const clustered = new ScriptedNode("n1", { active: true });
+  const address = await clustered.start();
+  t.after(() => clustered.kill());
   const open = () => process.getActiveResourcesInfo().length;
   const earlier = open();
   for (let i = 0; i < 50; i++) {
-    const other = new Client(i % 2 ? [node.address, "127.0.0.1:1"] : node.address);
+    const other = new Client(i % 2 ? [address, "127.0.0.1:1"] : node.address);
     if (i % 5) await other.withLock(newKey(), () => {});
     await other.close();
   }

@@ -196,10 +196,19 @@ for (const [name, run] of [
   });
 }
 
-simulated("withLock does not warn of a loss that it rejects with", {}, async (client, node) => {
-  for (const work of [() => force(node), (lock) => force(node).then(() => lock.signal.throwIfAborted())]) {
-    await assertWarns([], () => assert.rejects(client.withLock("jobs", work), { code: "LOST" }));
+simulated("withLock warns of a loss once, when it happens", {}, async (client, node) => {
+  for (const options of [{}, { onLost() {} }]) {
+    const work = () => assertWarns([/lost: released by an operator/], () => force(node));
+    await assert.rejects(client.withLock("jobs", options, work), { code: "LOST" });
+    assert.equal(warnings.length, 1);
   }
+});
+
+simulated("a replay does not free the key after the maximum hold", { features: LOSSY }, async (client, node) => {
+  await client.acquire("jobs", { maxHoldMs: 2000 });
+  for (const link of [...node.links]) link.destroy();
+  await sleep(29_000);
+  assert.deepEqual(node.released, []);
 });
 
 simulated("lead warns once of each loss", {}, async (client, node) => {
@@ -209,6 +218,8 @@ simulated("lead warns once of each loss", {}, async (client, node) => {
 
 simulated("a failed release in the background is a warning", {}, async (client, node) => {
   ignore(node, "R");
-  await watched(client, { maxHoldMs: 1000 });
+  const { lock } = await watched(client, { maxHoldMs: 1000 });
+  await sleep(1100);
+  await assert.rejects(lock.release(), { reason: "max-hold" });
   await assertWarns([/not released/], () => sleep(10_000));
 });

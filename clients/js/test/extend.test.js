@@ -237,16 +237,35 @@ simulated("automatic extension reports a denial at once", {}, async (client, nod
 });
 
 for (const leaseMs of [30_000, undefined]) {
-  simulated(`the last extension asks only for the rest of the longest hold: lease ${leaseMs}`, {}, async (client, node) => {
-    const { start, assertLost } = await watched(client, { leaseMs, autoExtend: true, maxHoldMs: 45_000 });
-    await sleep(100_000);
-    assertTimes(node.requests("E"), start, [10_000, 20_000]);
-    assert.equal(node.requests("E")[0].leaseMs, leaseMs ?? 0);
-    assertAbout(node.requests("E")[1].leaseMs, 26_000);
+  simulated(`the key outlasts the maximum hold until its release: lease ${leaseMs}`, {}, async (client, node) => {
+    const { lock, start, assertLost } = await watched(client, { leaseMs, autoExtend: true, maxHoldMs: 45_000 });
+    await sleep(60_000);
     assertLost("max-hold", 45_000);
-    assertTimes(node.requests("R"), start, [45_000]);
+    await assert.rejects(lock.release(), { reason: "max-hold" });
+    await sleep(10);
+    assertTimes(node.requests("E"), start, [10_000, 20_000, 30_000, 40_000]);
+    assert.ok(node.requests("E").every((request) => request.leaseMs === (leaseMs ?? 0)));
+    assertTimes(node.requests("R"), start, [60_000]);
   });
 }
+
+for (const [maxHoldMs, reason, afterMs] of [[24_000, "max-hold", 24_000], [28_000, "expired", 25_000]]) {
+  simulated(`without extensions, a maximum hold of ${maxHoldMs} ms leaves the time to stop`, {}, async (client, node) => {
+    node.intercept("E", () => {}, Infinity);
+    const { assertLost } = await watched(client, { maxHoldMs });
+    await sleep(30_000);
+    assertLost(reason, afterMs);
+  });
+}
+
+simulated("there is no default maximum hold", {}, async (client) => {
+  const leaseMs = 30 * 86_400_000;
+  for (const maxHoldMs of [undefined, 2 * leaseMs]) {
+    const lock = await client.acquire(`jobs/${maxHoldMs}`, { leaseMs, autoExtend: true, maxHoldMs });
+    await sleep(1000);
+    assertAbout(lock.remainingMs, leaseMs - 1000);
+  }
+});
 
 // A node subtracts the time that a commit has taken from the lease in its response.
 for (const commitMs of [5, 900]) {
@@ -256,7 +275,7 @@ for (const commitMs of [5, 900]) {
     const { assertLost } = await watched(client, { leaseMs: 60_000, autoExtend: true, maxHoldMs: 90_000 });
     await sleep(100_000);
     assertLost("max-hold", 90_000);
-    assert.equal(node.requests("E").length, 2);
+    assert.equal(node.requests("E").length, 4);
   });
 }
 

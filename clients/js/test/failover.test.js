@@ -18,7 +18,7 @@ class Cluster {
   crashed = "";
   silent = "";
   instances = { n1: "a", n2: "b", n3: "c" };
-  clusters = {};
+  clusters = { n1: "ours", n2: "ours", n3: "ours" };
   dialled = [];
   #links = [];
 
@@ -113,7 +113,7 @@ function findsNoActive(options, route, prepare, check) {
       await client.ready();
       await sleep(10);
       await prepare(cluster);
-      await assert.rejects(client.acquire("jobs"), { code: "NO_ACTIVE" });
+      await assert.rejects(client.acquire("jobs", { waitMs: 60_000 }), { code: "NO_ACTIVE" });
       check(cluster.dialled);
     } finally {
       await client.close();
@@ -133,6 +133,7 @@ test("a stranger at a reported address is not used", () => findsNoActive(
   (host) => DIRECT[host],
   (cluster) => {
     cluster.instances.n2 = "other";
+    cluster.clusters.n2 = "theirs";
     return cluster.failFirst("crashed");
   },
   (dialled) => assert.ok(dialled.includes("10.0.0.2")),
@@ -147,7 +148,7 @@ for (const [reported, found] of [["ours", "ours"], ["ours", "theirs"], ["ours", 
     try {
       await sleep(10);
       await cluster.failFirst("crashed");
-      const acquired = client.acquire("jobs");
+      const acquired = client.acquire("jobs", { waitMs: 60_000 });
       await (reported === found ? acquired : assert.rejects(acquired, { code: "NO_ACTIVE" }));
     } finally {
       await client.close();

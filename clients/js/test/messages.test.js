@@ -83,10 +83,10 @@ networkTest("a discovered node gives its reason", async (network) => {
   await assert.rejects(lock.release(), /n2.test:7620: no quorum/);
 });
 
-networkTest("a standalone node is refused only if a cluster leads to it", async (network) => {
+networkTest("a standalone node is refused if a cluster leads to it", async (network) => {
   const [standby] = network.cluster("ours", "");
   await assert.rejects(network.start("n1.test").tryAcquire("a"), /standalone/);
-  assert.ok(await network.start("n1.test", "n2.test").tryAcquire("b"));
+  await assert.rejects(network.start("n1.test", "n2.test").tryAcquire("b"), /node n2 has no peers/);
   standby.cluster = "";
   assert.ok(await network.start("n1.test").tryAcquire("c"));
 });

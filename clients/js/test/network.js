@@ -4,13 +4,13 @@ import dns from "node:dns";
 import net from "node:net";
 import { test } from "node:test";
 import { Client } from "../src/index.js";
-import { Link, LOSSLESS, simulate, SimulatedNode, sleep } from "./simulated.js";
+import { Link, LOSSLESS, simulate, SimulatedNode } from "./simulated.js";
 
 export const texts = (...values) => Buffer.concat(values.flatMap((value) => [Buffer.from([0, value.length]), Buffer.from(value)]));
 
 /** An active node, or a standby if `redirect` has the address of n2. */
 export class Server extends SimulatedNode {
-  constructor(name, instance, cluster, redirect = null) {
+  constructor(name, instance, cluster = "", redirect = null) {
     super(3, 5000, name);
     Object.assign(this, { name, instance, cluster, redirect });
   }
@@ -39,24 +39,39 @@ class Socket extends Link {
 export class Network {
   names = { "n1.test": "10.0.0.1", "n2.test": "10.0.0.2" };
   servers = {};
-  lookupMs = 1;
+  /** How long the lookups of these names take. */
+  slowNames = {};
   refusing = [];
   clients = [];
 
-  connect({ host }) {
+  #threads = [0, 0]; // when each of Node's threads for lookups is free
+
+  lookup(host, done) {
+    this.#threads.sort((a, b) => a - b);
+    this.#threads[0] = Math.max(this.#threads[0], performance.now()) + (this.slowNames[host] ?? 0);
+    const answer = () => {
+      const found = this.names[host]?.split(" ").map((address) => ({ address, family: 4 }));
+      done(found ? null : new Error("no name server"), found);
+    };
+    const ms = this.#threads[0] - performance.now();
+    if (ms > 0) setTimeout(answer, ms);
+    else process.nextTick(answer);
+  }
+
+  connect({ host, lookup = dns.lookup }) {
     const socket = new Socket(null);
-    const named = !net.isIP(host);
-    setTimeout(() => {
-      const ip = named ? this.names[host]?.split(" ")[0] : host;
+    const open = (error, found) => setTimeout(() => {
       if (socket.destroyed) return;
-      if (!ip) return socket.emit("error", new Error("no name server"));
-      if (named) socket.emit("lookup", null, ip);
-      if (this.refusing.includes(ip)) return socket.emit("error", Object.assign(new Error("refused"), { syscall: "connect" }));
+      if (error) return socket.emit("error", error);
+      const ip = found[0].address;
+      if (this.refusing.includes(ip)) return socket.emit("error", new Error("refused"));
       if (!this.servers[ip]) return;
-      Object.assign(socket, { node: this.servers[ip], remoteAddress: ip });
+      socket.node = this.servers[ip];
       socket.node.links.push(socket);
       socket.emit("connect");
-    }, named ? this.lookupMs : 1);
+    }, 1);
+    if (net.isIP(host)) open(null, [{ address: host }]);
+    else lookup(host, { all: true }, open);
     return socket;
   }
 
@@ -69,28 +84,12 @@ export class Network {
     this.servers = { "10.0.0.1": new Server("n1", "a", ours, "n2.test:7620"), "10.0.0.2": new Server("n2", "b", theirs) };
     return Object.values(this.servers);
   }
-
-  /** Takes a lock from `first`, which reports `cluster`. Then DNS fails, and `then` has its IP address. */
-  async drop(first, then, cluster) {
-    this.servers = { "10.0.0.1": first };
-    const lock = await this.start("n1.test").acquire("jobs", { leaseMs: 9000, autoExtend: true });
-    if (cluster) first.report(cluster);
-    await sleep(100);
-    this.names = {};
-    this.servers = { "10.0.0.1": then };
-    for (const link of first.links) link.destroy();
-    return lock;
-  }
 }
 
 export const networkTest = (name, work) => test(name, (t) => simulate({}, async () => {
   const network = new Network();
   net.connect = (options) => network.connect(options);
-  const addressesOf = (host) => network.names[host]?.split(" ").map((address) => ({ address, family: 4 })) ?? [];
-  t.mock.method(dns, "lookup", (host, options, done) => { // for scouts and relocation
-    if (network.lookupMs > 1) setTimeout(() => done(null, addressesOf(host)), network.lookupMs);
-    else process.nextTick(done, null, addressesOf(host));
-  });
+  t.mock.method(dns, "lookup", (host, options, done) => network.lookup(host, done));
   try {
     await work(network, t);
   } finally {

@@ -141,7 +141,7 @@ export class ScriptedNode {
     limits.writeUInt32BE(30_000, 2);
     limits.writeUInt32BE(60_000, 6);
     const name = Buffer.from(`\0${String.fromCharCode(this.#name.length)}${this.#name}`);
-    const features = pack([2, 0], [4, LOSSY], [4, 5000]); // after an empty `http`, and with the grace
+    const features = pack([2, 0], [4, LOSSY], [4, 5000], [2, 1], [1, 99]); // after an empty `http`; then the grace and a cluster ID
     return Buffer.concat([Buffer.from([0, 1]), Buffer.from(this.active ? "A" : "S"), name, Buffer.alloc(2), limits, NOWHERE, features]);
   }
 }

@@ -17,7 +17,10 @@ function assertFailure(result, outcome, error) {
   assert.equal(result.outcome, outcome);
   assert.throws(result.get, error);
   assert.throws(result.get, (thrown) => thrown === result.error);
-  assert.deepEqual(emitted, outcome === "busy" ? [] : [`HoldfastWarning: "jobs": ${outcome}: ${result.error.message}`]);
+  const { message, cause } = result.error;
+  const wasGranted = cause?.code === "LOST" && cause.reason !== "expired";
+  const wanted = outcome === "lost" ? message : wasGranted ? cause.message : `"jobs": unavailable: ${message}`;
+  assert.deepEqual(emitted, outcome === "busy" ? [] : [`HoldfastWarning: ${wanted}`]);
 }
 
 function force(node, token = 1) {

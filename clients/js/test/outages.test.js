@@ -1,0 +1,118 @@
+// Which waits outlast an outage, what they warn of, and what a failover costs.
+
+import assert from "node:assert/strict";
+import { Hold } from "../src/hold.js";
+import { networkTest, Server } from "./network.js";
+import { NOWHERE, sleep } from "./simulated.js";
+
+/** @typedef {import("./network.js").Network} Network */
+
+const ADDRESS = "10.0.0.1";
+const [UNAUTHENTICATED, UNAVAILABLE] = [2, 6];
+
+/**
+ * Defines a test with a node that lets every acquire wait.
+ *
+ * @param {string} name
+ * @param {(given: { network: Network, node: Server, warnings: string[], t: import("node:test").TestContext }) => Promise<void>} work
+ */
+const outageTest = (name, work) => networkTest(name, (network, t) => {
+  const node = (network.servers[ADDRESS] = new Server("n1", "a", "ours"));
+  node.intercept("A", undefined, Infinity);
+  const warnings = [];
+  t.mock.method(process, "emitWarning", (message) => warnings.push(message));
+  return work({ network, node, warnings, t });
+});
+
+/**
+ * @param {Network} network
+ * @param {number} ms
+ */
+async function stop(network, ms) {
+  await sleep(2000);
+  network.refusing = [ADDRESS];
+  for (const link of network.servers[ADDRESS].links) link.destroy();
+  await sleep(ms);
+  network.refusing = [];
+}
+
+outageTest("waiters go on, and each long outage is one warning", async ({ network, node, warnings }) => {
+  const client = network.start(ADDRESS);
+  const waits = Promise.all([client.acquire("a"), client.withLock("b", () => {}), client.acquireAll(["c", "d"])]);
+  for (const [ms, wanted] of [[1000, 0], [30_000, 1], [30_000, 2]]) {
+    await stop(network, ms);
+    await sleep(5000);
+    assert.equal(warnings.length, wanted);
+  }
+  assert.equal(warnings[0], "no active node: 10.0.0.1:7620: refused; still trying");
+  node.hook = () => false;
+  await stop(network, 0);
+  await waits;
+});
+
+outageTest("a redirected waiter goes on", async ({ network, node, warnings }) => {
+  const wait = network.start(ADDRESS).acquire("jobs");
+  await sleep(2000);
+  Object.assign(node, { redirect: "", hook: () => false });
+  node.answer(node.requests("A")[0]);
+  await sleep(30_000);
+  assert.deepEqual(warnings, ["no active node: 10.0.0.1:7620: a standby; still trying"]);
+  node.redirect = null;
+  await wait;
+});
+
+outageTest("a crash loop neither ends a wait nor spins", async ({ network, node, warnings }) => {
+  node.intercept("A", (request) => request.link.destroy(), 20);
+  const began = performance.now();
+  await network.start(ADDRESS).acquire("jobs");
+  assert.ok(performance.now() - began > 2000);
+  assert.equal(warnings.length, 1);
+});
+
+outageTest("a group goes on after its first grant", async ({ network, node, warnings }) => {
+  node.hook = (request) => request.key === "b" && !request.refuse(UNAVAILABLE);
+  const wait = network.start(ADDRESS).acquireAll(["a", "b"]);
+  await sleep(40_000);
+  assert.equal(warnings.length, 1); // although the extensions of "a" are served
+  node.hook = () => false;
+  await wait;
+});
+
+outageTest("with a wrong address an acquire fails, and lead warns", async ({ network, warnings }) => {
+  network.refusing = [ADDRESS];
+  await assert.rejects(network.start(ADDRESS).acquire("jobs"), { code: "NO_ACTIVE" });
+  assert.deepEqual(warnings, []);
+  const client = network.start(ADDRESS);
+  const leading = assert.rejects(client.lead("jobs", assert.fail), { code: "CLOSED" });
+  await sleep(20_000);
+  assert.deepEqual(warnings, ["no active node: 10.0.0.1:7620: refused; still trying"]);
+  await Promise.all([client.close(), leading]);
+});
+
+outageTest("a limit, a signal and a refusal still end a wait", async ({ network, node }) => {
+  const client = network.start(ADDRESS);
+  const controller = new AbortController();
+  const ended = Promise.all([
+    assert.rejects(client.acquire("a", { waitMs: 600_000 }), { code: "NO_ACTIVE" }),
+    assert.rejects(client.acquire("b", { signal: controller.signal }), { name: "AbortError" }),
+    assert.rejects(client.acquire("c"), { code: "UNAUTHORIZED" }),
+  ]);
+  await stop(network, 20_000);
+  controller.abort();
+  node.intercept("H", (request) => request.refuse(UNAUTHENTICATED), Infinity);
+  await ended;
+});
+
+outageTest("redirects visit each tied lock once, and no other", async ({ network, node, t }) => {
+  const client = network.start(ADDRESS);
+  node.hook = ({ key }) => key === "waiting";
+  for (; node.token <= 40; node.token++) {
+    await client.acquire(`held/${node.token}`, { leaseMs: 600_000, onContended: node.token % 2 ? () => {} : undefined });
+    client.acquire("waiting").catch(() => {});
+  }
+  await sleep(10);
+  const { mock } = t.mock.method(Hold.prototype, "adrift");
+  for (const request of node.requests("A")) if (request.key === "waiting") request.reply("M", NOWHERE);
+  await sleep(1);
+  assert.equal(mock.callCount(), 20);
+});
