@@ -78,6 +78,7 @@ func (m *multiAcquire) run() (Locks, error) {
 		if m.until == 0 && m.spec.wait != 0 { // as in Acquire, the search for a node does not count
 			m.until = m.c.clock.now().add(m.spec.wait)
 		}
+		m.spec.isWaiting = true
 		locks, err = m.acquireInOrder(locks)
 		if err != nil || locks.allHeld() {
 			return locks, err

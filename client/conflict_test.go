@@ -346,20 +346,22 @@ func TestOwnWaiterAfterANameHasMoved(t *testing.T) {
 		inBubble(t, 1, func(h *harness) {
 			var mu sync.Mutex
 			var events []EventKind
-			dns := h.dialByName("n1", "", WithObserver(func(e Event) {
+			h.dial(WithObserver(func(e Event) {
 				mu.Lock()
 				defer mu.Unlock()
 				if e.Kind == EventGranted || e.Kind == EventLost {
 					events = append(events, e.Kind)
 				}
 			}))
-			successor := h.addSuccessor()
+			successor := fakeserver.New("n1")
+			h.nodes = append(h.nodes, successor)
 			if knowsLocks {
 				successor.Table = h.table()
 			}
 			first := h.acquire("jobs", WithLease(time.Hour))
 			waiting := h.startAcquire(h.Context(), "jobs", WithLease(time.Hour))
-			h.repoint(dns, "n1", time.Second, nodeIP(9))
+			h.net.Add("n1:7620", successor)
+			h.nodes[0].CutAll()
 			time.Sleep(time.Minute)
 			synctest.Wait()
 			if !slices.Equal(events, want) {

@@ -14,6 +14,7 @@ import (
 
 func TestWhichLocksAreExtended(t *testing.T) {
 	const lease = 30 * time.Second // also the default
+	const observed = 25 * time.Hour // without a maximum hold
 	type form = func(h *harness, work func(context.Context, *Lock) error, opts ...AcquireOption)
 	plain := func(acquire func(h *harness, opts ...AcquireOption) (*Lock, error)) form {
 		return func(h *harness, work func(context.Context, *Lock) error, opts ...AcquireOption) {
@@ -49,13 +50,13 @@ func TestWhichLocksAreExtended(t *testing.T) {
 	for name, run := range forms {
 		named := lease
 		if strings.HasPrefix(name, "block") {
-			named = defaultMaxHold
+			named = observed
 		}
 		for i, c := range []struct {
 			opts []AcquireOption
 			want time.Duration
 		}{
-			{nil, defaultMaxHold},
+			{nil, observed},
 			{[]AcquireOption{WithLease(0), WithMaxHold(time.Hour)}, time.Hour},
 			{[]AcquireOption{WithLease(lease)}, named},
 			{[]AcquireOption{WithAutoExtend(), WithLease(lease), WithMaxHold(time.Hour)}, time.Hour},
@@ -67,7 +68,10 @@ func TestWhichLocksAreExtended(t *testing.T) {
 					var held time.Duration
 					run(h, func(_ context.Context, l *Lock) error {
 						began := time.Now()
-						<-l.Context().Done()
+						select {
+						case <-l.Context().Done():
+						case <-time.After(observed):
+						}
 						held = time.Since(began)
 						return nil
 					}, c.opts...)

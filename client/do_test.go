@@ -39,7 +39,7 @@ func TestDoLost(t *testing.T) {
 			<-ctx.Done()
 			h.checkErr(context.Cause(ctx), ErrNotHeld)
 			return errWork
-		}, WithLease(time.Second))
+		}, WithLease(time.Second), WithoutAutoExtend())
 		h.checkErr(err, ErrNotHeld)
 		if !errors.Is(err, errWork) {
 			h.Errorf("%v does not tell what fn returned", err)

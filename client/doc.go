@@ -65,8 +65,9 @@
 // returned after 10 s in which nodes respond but none is active, or once every
 // address has failed, though not within 5.5 s of losing the active node. It is also
 // returned after a few attempts if nodes accept connections but drop them at once, as
-// in a crash loop. [WaitThroughOutages] disables these limits, as does [WithPatience]
-// for an acquire without a deadline or a wait.
+// in a crash loop. These limits do not apply to an acquire without [WithWait] that has reached
+// a queue. [WaitThroughOutages] disables them, as does [WithPatience] for an acquire without a
+// deadline or a wait.
 //
 // The end of a context cancels an acquire. A grant that was already in flight is
 // released, so a call that returns an error leaves no lock behind; [WithTicket] is the

@@ -66,7 +66,7 @@ func TestAcquireGivesUpInACrashLoop(t *testing.T) {
 					return true
 				})
 				h.dial()
-				_, err := h.client.Acquire(h.Context(), "jobs")
+				_, err := h.client.Acquire(h.Context(), "jobs", WithWait(time.Hour))
 				h.checkErr(err, ErrNoActive)
 				if got, want := requests.Load(), int64(1+max(2, nodes)); got != want {
 					h.Errorf("%d tries, want %d", got, want)
@@ -90,7 +90,7 @@ func TestAcquireGivesUpIfConnectionsEndInTurn(t *testing.T) {
 		})
 		h.dial(WithReconnect(10 * time.Millisecond))
 		began := time.Now()
-		_, err := h.client.Acquire(h.Context(), "jobs")
+		_, err := h.client.Acquire(h.Context(), "jobs", WithWait(time.Hour))
 		h.checkErr(err, ErrNoActive)
 		h.checkElapsed(began, 300*time.Millisecond, 400*time.Millisecond)
 	})

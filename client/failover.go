@@ -25,7 +25,7 @@ const (
 	successorDialInterval = 250 * time.Millisecond
 )
 
-var errSuperseded = errors.New("another node or address serves")
+var errSuperseded = errors.New("another node serves")
 
 // seekSuccessor probes every other route to find out whether it serves in place of n.
 func (n *conn) seekSuccessor(pingedAt instant) {

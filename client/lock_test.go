@@ -157,7 +157,7 @@ func TestLossIsReportedOnce(t *testing.T) {
 			[]AcquireOption{WithAutoExtend(), WithMaxHold(time.Hour)},
 			func(h *harness, _ *Lock) { h.ignoreRequests(wire.OpExtend) }, LostExpired, 0,
 		},
-		"maximum hold": {[]AcquireOption{WithAutoExtend(), WithMaxHold(time.Second)}, func(*harness, *Lock) {}, LostMaxHold, 1},
+		"maximum hold": {[]AcquireOption{WithAutoExtend(), WithMaxHold(time.Second)}, func(*harness, *Lock) {}, LostMaxHold, 0},
 		"operator":     {nil, func(h *harness, l *Lock) { h.table().End(l.Token(), "forced") }, LostForced, 0},
 		"denial": {nil, func(h *harness, l *Lock) {
 			h.table().End(l.Token(), "released")

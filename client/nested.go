@@ -80,3 +80,9 @@ func (c *Client) sharesLocksWith(ctx context.Context, other *Client) bool {
 	theirs := other.pickConn()
 	return err == nil && theirs != nil && mine.sharesLocksWith(theirs)
 }
+
+// sharesLocksWith reports whether both connections are known to lead to one process or one cluster.
+func (n *conn) sharesLocksWith(other *conn) bool {
+	instance, cluster := n.welcome.instance, n.cluster.get()
+	return (instance != "" && instance == other.welcome.instance) || (cluster != "" && cluster == other.cluster.get())
+}

@@ -45,8 +45,8 @@ func instanceID(welcome *wire.Reply) string {
 	return ""
 }
 
-// setNodes stores the node list from a push on n. It skips malformed entries.
-func (c *Client) setNodes(n *conn, list, cluster string) {
+// setNodes stores the node list from a push. It skips malformed entries.
+func (c *Client) setNodes(list, cluster string) {
 	var nodes []clusterNode
 	for entry := range strings.FieldsSeq(list) {
 		name, rest, _ := strings.Cut(entry, "=")
@@ -58,7 +58,6 @@ func (c *Client) setNodes(n *conn, list, cluster string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.nodeSearch.nodes = nodes
-	c.rememberAdvertisedLocked(n)
 	c.updateUsableLocked()
 }
 

@@ -138,3 +138,18 @@ func TestPossibleBalancerIsRedialledOnTime(t *testing.T) {
 		h.checkElapsed(began, 3*time.Second, 10*time.Millisecond)
 	})
 }
+
+func TestSlowLookupDelaysNoOtherAddress(t *testing.T) {
+	inBubble(t, 2, func(h *harness) {
+		h.net.SetMode("slow:7620", fakeserver.Dropping)
+		began := time.Now()
+		h.client = h.newClient([]string{"slow", "n1"}, func(c *config) {
+			c.lookup = func(ctx context.Context, _, _ string) ([]netip.Addr, error) {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+		})
+		h.acquire("jobs")
+		h.checkElapsed(began, 0, 0)
+	})
+}

@@ -18,7 +18,6 @@ import (
 
 	"holdfast/internal/base/parse"
 	"holdfast/internal/clientside/connenv"
-	"holdfast/internal/clientside/resolve"
 	"holdfast/wire"
 )
 
@@ -35,8 +34,7 @@ const (
 	// FollowAny dials any address that a node names, in a redirect or as a member of
 	// the cluster (the default).
 	FollowAny Follow = iota
-	// FollowConfigured dials only configured addresses, and during a DNS outage the IP addresses to
-	// which they last led. Without TLS, a server that has taken such an IP address sees the auth token.
+	// FollowConfigured dials only configured addresses.
 	FollowConfigured
 )
 
@@ -72,7 +70,7 @@ func defaultConfig() config {
 		owner:           defaultOwner(),
 		authToken:       func() string { return "" },
 		tlsOff:          connenv.AllowByOption,
-		dial:            resolve.Dial,
+		dial:            new(net.Dialer).DialContext,
 		lookup:          net.DefaultResolver.LookupNetIP,
 		reconnectEvery:  3 * time.Second,
 		releaseRetryFor: 5 * time.Second,
@@ -132,9 +130,8 @@ func WithoutTLS() Option { return func(c *config) { c.tls = connenv.TLS{Off: tru
 
 // WithDialer replaces how connections are opened, before TLS. The dialer must honour
 // its context. It also resolves names, so the client no longer connects to each
-// address of a name, or to its last address during a DNS outage. With a dialer, an
-// address may also be a URL, which is passed to it unchanged; TLS for such an address
-// is up to the dialer.
+// address of a name. With a dialer, an address may also be a URL, which is passed to it
+// unchanged; TLS for such an address is up to the dialer.
 func WithDialer(dial Dialer) Option { return func(c *config) { c.dial, c.lookup = dial, nil } }
 
 // WithReconnect sets the interval between attempts to restore a lost connection, with ±20 %
@@ -158,8 +155,8 @@ func WithPing(every, timeout time.Duration) Option {
 	return func(c *config) { c.pingEvery, c.pingTimeout = every, timeout }
 }
 
-// WithLogger logs connections, changes of the active node, lost locks and failed releases.
-// By default only the last two are logged, to slog.Default.
+// WithLogger logs connections, changes of the active node, lost locks, failed releases, and outages
+// through which a call keeps waiting. By default only the last three are logged, to slog.Default.
 func WithLogger(log *slog.Logger) Option {
 	return func(c *config) { c.log, c.hasLog = log, log != nil }
 }
@@ -182,7 +179,8 @@ func WithObserver(observe func(Event)) Option { return func(c *config) { c.obser
 func WithFollow(f Follow) Option { return func(c *config) { c.follow = f } }
 
 // WithPatience makes an acquire that has neither a deadline nor WithWait keep trying
-// while no node is reachable, instead of returning ErrNoActive.
+// while no node is reachable, instead of returning ErrNoActive. By default it does so only once it
+// has reached a queue.
 func WithPatience() Option { return func(c *config) { c.patient = true } }
 
 // validate returns all configuration errors, joined.

@@ -197,9 +197,13 @@ func (c *Client) backOff(t *retry) error {
 	}
 	c.mu.Lock()
 	err := c.checkGiveUpLocked(t, now, true)
+	overdue := c.isOverdueLocked(t, now, true)
 	c.mu.Unlock()
 	if err != nil {
 		return err
+	}
+	if overdue {
+		c.logOutage(t)
 	}
 	if !c.sleep(t, nil, t.backoff.next()) {
 		return c.noActiveErr()
@@ -214,6 +218,9 @@ func (c *Client) handleDrop(t *retry, n *conn) error {
 	if n.openedAt >= t.droppedAt {
 		t.drops++
 		t.droppedAt = c.clock.now()
+		if t.neverGiveUp && t.drops == c.numConfigured+1 {
+			c.logOutage(t)
+		}
 	}
 	if (!t.neverGiveUp && t.drops > c.numConfigured) || (c.pickConn() != nil && !c.sleep(t, nil, delayAfterDrop)) {
 		return c.noActiveErr()

@@ -63,6 +63,7 @@ func (c *Client) awaitPoolChange(t *retry) error {
 		c.mu.Unlock()
 		return err
 	}
+	overdue := c.isOverdueLocked(t, now, connected)
 	if t.urgent { // a failed dial changes the pool, so this asks again
 		for _, e := range c.endpoints[:len(c.cfg.addrs)] {
 			if e.conn == nil {
@@ -78,6 +79,9 @@ func (c *Client) awaitPoolChange(t *retry) error {
 	first := c.discovery.beginLocked(now)
 	c.mu.Unlock()
 	c.discovery.schedule(first)
+	if overdue {
+		c.logOutage(t)
+	}
 	proceed := c.sleep(t, changed, limit)
 	c.mu.Lock()
 	c.discovery.waitingCallers--
@@ -91,25 +95,44 @@ func (c *Client) awaitPoolChange(t *retry) error {
 	return nil
 }
 
-// checkGiveUpLocked returns an error if t should give up: every configured address has failed or
-// refused, or the connected nodes have not served for too long.
+// checkGiveUpLocked returns an error if t should give up: it is overdue, or every configured address
+// has refused.
 func (c *Client) checkGiveUpLocked(t *retry, now instant, connected bool) error {
 	if c.closing.Load() {
 		return ErrClosed
 	}
 	refusal := c.refusalLocked()
-	switch {
-	case refusal != nil:
-	case t.neverGiveUp:
-		return nil
-	case connected && now.sub(t.searchingSince) < t.searchTimeout:
-		return nil
-	case !connected && (c.dialFailures.Load()-t.dialFailuresAtStart < uint64(c.numConfigured) || c.hasUntriedLocked()):
-		return nil
-	case !connected && c.failoverTimeLeftLocked(t, now) > 0:
+	if refusal == nil && (t.neverGiveUp || !c.isOverdueLocked(t, now, connected)) {
 		return nil
 	}
 	return c.describeOutageLocked(refusal)
+}
+
+// isOverdueLocked reports whether t has met more than a failover: the connected nodes have not served
+// for too long, or every configured address has failed.
+func (c *Client) isOverdueLocked(t *retry, now instant, connected bool) bool {
+	if connected {
+		return now.sub(t.searchingSince) >= t.searchTimeout
+	}
+	allFailed := c.dialFailures.Load()-t.dialFailuresAtStart >= uint64(c.numConfigured) && !c.hasUntriedLocked()
+	return allFailed && c.failoverTimeLeftLocked(t, now) == 0
+}
+
+// logOutage logs, once per outage, that t goes on where other calls fail. It would otherwise look like a
+// wait for a key that is taken. Releases and extensions report their own failures.
+func (c *Client) logOutage(t *retry) {
+	if !t.acquiring && t.until != 0 {
+		return
+	}
+	c.mu.Lock()
+	if c.outageLogged {
+		c.mu.Unlock()
+		return
+	}
+	c.outageLogged = true
+	err := c.describeOutageLocked(nil)
+	c.mu.Unlock()
+	c.cfg.logOrDefault().Warn("still waiting", "err", err)
 }
 
 // failoverTimeLeftLocked returns how much of failoverAllowance remains for t.

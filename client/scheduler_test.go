@@ -59,27 +59,6 @@ func TestAlarmHeapMatchesModel(t *testing.T) {
 	}
 }
 
-func TestTicketsAreUnique(t *testing.T) {
-	var s ticketBatch
-	seen := map[[16]byte]bool{}
-	for range 5000 {
-		ticket := s.next()
-		if ticket.IsZero() || seen[ticket] {
-			t.Fatalf("ticket %x", ticket)
-		}
-		seen[ticket] = true
-	}
-	for i, b := range s.bytes {
-		if i >= s.unused && b != 0 {
-			t.Fatal("a ticket that was handed out is still there")
-		}
-	}
-	var others ticketSource
-	if seen[others.next()] {
-		t.Error("two batches make the same tickets")
-	}
-}
-
 func TestCallTable(t *testing.T) {
 	var tab callTable
 	calls := make([]call, 5)

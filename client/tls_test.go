@@ -1,16 +1,16 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -53,10 +53,10 @@ func terminateTLS(nc net.Conn, cfg *tls.Config) net.Conn {
 	}
 	go relay(nc, secure)
 	go relay(secure, nc)
-	return connWithRemote{near, nc.RemoteAddr()}
+	return near
 }
 
-// Lookups outlast every dial by name, so the client dials only IP addresses.
+// The name itself cannot be dialled, so the client reaches the node only at its IP addresses.
 func TestTLSVerifiesTheNameAtEveryAddress(t *testing.T) {
 	for _, c := range []struct {
 		name, serverName, certified string // an empty certified is a server without TLS
@@ -68,63 +68,46 @@ func TestTLSVerifiesTheNameAtEveryAddress(t *testing.T) {
 		{"not the configured name", "locks", "n1", false},
 		{"no TLS", "", "", false},
 	} {
-		for where, ip := range map[string]int{"last address": 0, "new address": 9} {
-			t.Run(where+"/"+c.name, func(t *testing.T) {
-				inBubble(t, 1, func(h *harness) {
-					ca := certstest.New(h, "ca")
-					trusting, err := connenv.TLSFlags{CA: ca.File}.Read(func(string) string { return "" }, connenv.UTF8)
+		t.Run(c.name, func(t *testing.T) {
+			inBubble(t, 1, func(h *harness) {
+				ca := certstest.New(h, "ca")
+				trusting, err := connenv.TLSFlags{CA: ca.File}.Read(func(string) string { return "" }, connenv.UTF8)
+				if err != nil {
+					h.Fatal(err)
+				}
+				configFor := func(hosts ...string) *tls.Config {
+					files := ca.Issue(h, validNow, hosts...)
+					pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
 					if err != nil {
 						h.Fatal(err)
 					}
-					configFor := func(hosts ...string) *tls.Config {
-						files := ca.Issue(h, validNow, hosts...)
-						pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
-						if err != nil {
-							h.Fatal(err)
-						}
-						return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: trusting.Config.RootCAs, ServerName: c.serverName, ClientAuth: tls.RequireAnyClientCert}
+					return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: trusting.Config.RootCAs, ServerName: c.serverName, ClientAuth: tls.RequireAnyClientCert}
+				}
+				certified := []string{cmp.Or(c.certified, "unused")}
+				if !c.accepted {
+					certified = append(certified, "192.0.2.1")
+				}
+				server := configFor(certified...)
+				h.net.SetMode("n1:7620", fakeserver.Refusing)
+				h.net.Add("192.0.2.1:7620", h.nodes[0])
+				h.client = h.newClient([]string{"n1"}, WithTLS(configFor("client")), func(cfg *config) {
+					cfg.lookup = func(context.Context, string, string) ([]netip.Addr, error) {
+						return []netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")}, nil
 					}
-					var configs sync.Map // by address
-					configs.Store(nodeIPAddr(0), configFor("n1", "locks"))
-					dns := h.dialByName("n1", "ours", WithTLS(configFor("client")), func(cfg *config) {
-						dial := cfg.dial
-						cfg.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-							nc, err := dial(ctx, network, addr)
-							if err != nil {
-								return nil, err
-							}
-							if server, ok := configs.Load(nc.RemoteAddr().String()); ok {
-								return terminateTLS(nc, server.(*tls.Config)), nil
-							}
-							return nc, nil
+					cfg.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+						nc, err := h.net.Dial(ctx, network, addr)
+						if err != nil || c.certified == "" {
+							return nc, err
 						}
-					})
-					h.acquire("before")
-
-					var hellos atomic.Int32
-					h.addNode(ip, "n9", "ours").SetHook(func(_ *fakeserver.Conn, r *wire.Request) bool {
-						if r.Op == wire.OpHello {
-							hellos.Add(1)
-						}
-						return false
-					})
-					switch {
-					case c.certified == "":
-						configs.Delete(nodeIPAddr(ip))
-					case c.accepted:
-						configs.Store(nodeIPAddr(ip), configFor(c.certified))
-					default:
-						configs.Store(nodeIPAddr(ip), configFor(c.certified, nodeIP(ip).String()))
-					}
-					before := h.countDials(nodeIPAddr(ip))
-					h.repoint(dns, "n1", slowerThanADial, nodeIP(ip))
-					time.Sleep(2 * slowerThanADial)
-					if dials := h.countDials(nodeIPAddr(ip)) - before; dials == 0 || (hellos.Load() > 0) != c.accepted {
-						h.Errorf("%d hellos after %d dials", hellos.Load(), dials)
+						return terminateTLS(nc, server), nil
 					}
 				})
+				time.Sleep(2 * connectTimeout)
+				if dials, hellos := h.countDials("192.0.2.1:7620"), len(h.nodes[0].Requests(wire.OpHello)); dials == 0 || (hellos > 0) != c.accepted {
+					h.Errorf("%d hellos after %d dials", hellos, dials)
+				}
 			})
-		}
+		})
 	}
 }
 

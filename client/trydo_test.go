@@ -227,7 +227,6 @@ func TestTryDoRefusesInvalidOptions(t *testing.T) {
 	for want, opts := range map[string][]AcquireOption{
 		"WithHoldAtLeast: -1ns": {WithHoldAtLeast(-1)},
 		"which is 1m0s":         {WithHoldAtLeast(time.Minute + 1), WithMaxHold(time.Minute)},
-		"which is 24h":          {WithHoldAtLeast(25 * time.Hour)},
 		"BoundToConnection":     {WithHoldAtLeast(time.Minute), BoundToConnection()},
 		"needs WithWait":        {WaitThroughOutages()},
 		"WithWait: -1ns":        {WithWait(-1)},

@@ -7,19 +7,12 @@ import "time"
 // minRenewalTimeout keeps tiny leases from causing a flood of extensions.
 const minRenewalTimeout = 10 * time.Millisecond
 
-// maxHoldMargin is how far the last extension reaches beyond the maximum hold. A node subtracts the
-// time of a commit from the lease in its response, so the exact rest would never reach MaxUntil.
-const maxHoldMargin = time.Second
-
-// isRenewed reports whether the lease needs another automatic extension.
-func (l *Lease[T, C]) isRenewed() bool { return l.AutoExtend && l.until != l.MaxUntil }
-
 // DueAt returns when the lease is to be extended, or else its Until.
 func (l *Lease[T, C]) DueAt() T {
-	if !l.isRenewed() {
-		return l.until
+	if !l.AutoExtend {
+		return l.Until()
 	}
-	return l.until - T(l.Length()*2/3)
+	return l.limit(l.until - T(l.Length()*2/3))
 }
 
 // CheckRenewal reports whether the caller must queue a renewal, and when to check again. It asks for
@@ -42,18 +35,13 @@ func (l *Lease[T, C]) CheckRenewal(now T, detached bool) (queue bool, again T) {
 // Renewal describes the request to send for a queued renewal.
 type Renewal[C comparable] struct {
 	Extend  bool          // an extension is due, which also reattaches the lock
-	Limit   time.Duration // the longest lease that the maximum hold needs; 0 = any
 	Timeout time.Duration // it does not grow with each try, because late responses still count
 	Silent  C             // the connection of the previous try, if that is unanswered
 }
 
 // PlanRenewal describes the queued renewal. now must be before Until.
 func (l *Lease[T, C]) PlanRenewal(now T) Renewal[C] {
-	plan := Renewal[C]{Extend: now >= l.DueAt(), Timeout: max(l.Length()/6, minRenewalTimeout), Silent: l.requests.pendingConn}
-	if l.MaxUntil != 0 {
-		plan.Limit = time.Duration(l.MaxUntil-now) + maxHoldMargin
-	}
-	return plan
+	return Renewal[C]{Extend: now >= l.DueAt(), Timeout: max(l.Length()/6, minRenewalTimeout), Silent: l.requests.pendingConn}
 }
 
 // DeferRenewal records that the renewal has left the queue, and allows no other before next. pending

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"net/http/httptrace"
 	"net/url"
 	"slices"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"github.com/coder/websocket"
 
 	"holdfast/cmd/holdfast/internal/fanout"
-	"holdfast/internal/clientside/resolve"
 )
 
 // tunnelAttemptDelay is how long the first attempt to open a tunnel runs alone; the second gets twice
@@ -87,25 +85,13 @@ var lookupHost = func(ctx context.Context, host string) (ips []string, err error
 	return ips, err
 }
 
-// resolveHost returns the IP addresses to dial for host, as the resolve.Lookup in ctx asks.
-func resolveHost(ctx context.Context, host string) (ips []string, err error) {
-	lookup := resolve.From(ctx)
-	if lookup.IP != "" {
-		ips = []string{lookup.IP}
-	} else if ips, err = lookupHost(ctx, host); err != nil {
-		return nil, err
-	}
-	lookup.MarkAnswered()
-	return ips, nil
-}
-
 // openAnyTunnel opens a tunnel to each IP address of base's host, and keeps the first. Probing them
 // beforehand would double the round trips.
 func (cfg Config) openAnyTunnel(ctx context.Context, base url.URL) (net.Conn, error) {
 	if cfg.Dial != nil || cfg.Route.Proxy.IsUsedFor(&base) {
 		return cfg.openTunnel(ctx, base)
 	}
-	ips, err := resolveHost(ctx, base.Hostname())
+	ips, err := lookupHost(ctx, base.Hostname())
 	if err != nil {
 		return nil, cfg.explainNoResponse(base, &net.OpError{Op: "dial", Err: err})
 	}
@@ -132,13 +118,11 @@ func (cfg Config) openAnyTunnel(ctx context.Context, base url.URL) (net.Conn, er
 func (cfg Config) openTunnel(ctx context.Context, base url.URL) (net.Conn, error) {
 	c := New(cfg)
 	defer c.Close()
-	var remote net.Addr
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) { remote = got.Conn.RemoteAddr() }})
 	socket, resp, err := websocket.Dial(ctx, base.String()+"/v1/native", &websocket.DialOptions{
 		HTTPClient: c.http, HTTPHeader: http.Header{"User-Agent": {cfg.Software}}, Subprotocols: []string{"holdfast.native.v1"},
 	})
 	if err == nil {
-		return &tunnelConn{websocket.NetConn(context.Background(), socket, websocket.MessageBinary), socket, remote}, nil
+		return &tunnelConn{websocket.NetConn(context.Background(), socket, websocket.MessageBinary), socket}, nil
 	}
 	problem := upgradeProblem(base, resp)
 	if problem == nil {
@@ -155,11 +139,7 @@ func (cfg Config) openTunnel(ctx context.Context, base url.URL) (net.Conn, error
 type tunnelConn struct {
 	net.Conn
 	socket *websocket.Conn
-	remote net.Addr
 }
-
-// RemoteAddr returns the address of the TCP connection, which the library does not disclose.
-func (c *tunnelConn) RemoteAddr() net.Addr { return c.remote }
 
 // Close closes the connection without a closing handshake, which would wait for a frozen node.
 func (c *tunnelConn) Close() error {

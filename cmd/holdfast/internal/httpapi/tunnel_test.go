@@ -18,7 +18,6 @@ import (
 
 	"github.com/coder/websocket"
 
-	"holdfast/internal/clientside/resolve"
 	"holdfast/internal/test/harness"
 )
 
@@ -111,39 +110,7 @@ func TestTunnelToANameWithSeveralAddresses(t *testing.T) {
 	}
 }
 
-// The client of the native protocol remembers where a name has led, and has that dialled during a DNS
-// outage.
-func TestTunnelReportsAndSkipsItsLookup(t *testing.T) {
-	node := startFakeNode(t, "127.0.0.1", func(w http.ResponseWriter, r *http.Request) {
-		if socket, err := websocket.Accept(w, r, nil); err == nil {
-			socket.Read(context.Background())
-			socket.CloseNow()
-		}
-	})
-	defer func(real func(context.Context, string) ([]string, error)) { lookupHost = real }(lookupHost)
-	lookupHost = func(context.Context, string) ([]string, error) {
-		return nil, &net.DNSError{Err: "the resolver is down"}
-	}
-	_, port, _ := net.SplitHostPort(node.Listener.Addr().String())
-	base := &url.URL{Scheme: "http", Host: "locks.invalid:" + port}
-	cfg := Config{Bases: []*url.URL{base}}
-
-	failing := new(resolve.Lookup)
-	if _, err := cfg.DialTunnel(resolve.With(t.Context(), failing), base.String()); err == nil || failing.Answered() {
-		t.Errorf("with a failing lookup: %v, and Answered is %v", err, failing.Answered())
-	}
-	replaced := &resolve.Lookup{IP: "127.0.0.1"}
-	nc, err := cfg.DialTunnel(resolve.With(t.Context(), replaced), base.String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer nc.Close()
-	if remote, ok := nc.RemoteAddr().(*net.TCPAddr); !ok || remote.String() != node.Listener.Addr().String() || !replaced.Answered() {
-		t.Errorf("connected to %v, and Answered is %v", nc.RemoteAddr(), replaced.Answered())
-	}
-}
-
-// The client cancels a slow lookup once the last address has answered, and waits for it to return.
+// Closing the client cancels a slow lookup, and waits for it to return.
 func TestTunnelLookupEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -155,7 +122,7 @@ func TestTunnelLookupEndsWithItsContext(t *testing.T) {
 		<-hang.Done()
 		return nil, hang.Err()
 	}}
-	if _, err := resolveHost(ctx, "locks.invalid"); err == nil || hang.Err() != nil {
+	if _, err := lookupHost(ctx, "locks.invalid"); err == nil || hang.Err() != nil {
 		t.Errorf("the lookup returned %v, and the name server %v", err, hang.Err())
 	}
 }
