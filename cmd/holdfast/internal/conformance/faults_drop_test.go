@@ -4,6 +4,7 @@ package conformance
 
 import (
 	"bytes"
+	"time"
 
 	"holdfast/client"
 	"holdfast/cmd/holdfast/internal/conformance/lines"
@@ -22,7 +23,7 @@ var dropFaults = map[string]fault{
 		},
 	},
 	"forgets the ticket on a retry": {
-		mustFail: []string{"5 mid-acquire drop", "5 a connection that the", "5 a grant that breaks", "5 a try whose", "5 a retry asks", "5 the active dies", "5 patience", "8 half-open mid-acquire", "6 a cancel whose connection", "6 a release answered by"},
+		mustFail: []string{"5 mid-acquire drop", "5 a connection that the", "5 a grant that breaks", "5 a try whose", "5 a retry asks", "5 the active dies", "8 half-open mid-acquire", "6 a cancel whose connection", "6 a release answered by"},
 		onRequest: func(p *proxy, r *wire.Request) bool {
 			if r.Flags&wire.FlagRetry != 0 {
 				r.Flags &^= wire.FlagRetry
@@ -32,7 +33,7 @@ var dropFaults = map[string]fault{
 		},
 	},
 	"repeats without RETRY": {
-		mustFail:  []string{"5 mid-acquire drop", "5 a connection that the", "5 a grant that breaks", "5 a try whose", "5 a retry asks", "5 the active dies", "5 patience", "8 half-open mid-acquire", "6 a cancel whose connection", "6 a release answered by"},
+		mustFail:  []string{"5 mid-acquire drop", "5 a connection that the", "5 a grant that breaks", "5 a try whose", "5 a retry asks", "5 the active dies", "8 half-open mid-acquire", "6 a cancel whose connection", "6 a release answered by"},
 		onRequest: func(p *proxy, r *wire.Request) bool { r.Flags &^= wire.FlagRetry; return true },
 	},
 	"asks for less on a retry": {
@@ -66,8 +67,21 @@ var dropFaults = map[string]fault{
 		},
 	},
 	"never gives up": {
-		mustFail: []string{"5 connections that drop at each try", "5 no node can be reached"},
+		mustFail: []string{"5 connections that drop at each try", "5 no node can be reached", "22 an unlimited wait that has never"},
 		options:  []client.Option{client.WithPatience()},
+		onCommand: func(_ *faultInjector, c *lines.Command) bool {
+			if c.WaitMS != nil && *c.WaitMS == time.Minute.Milliseconds() {
+				c.WaitMS = nil
+			}
+			return true
+		},
+	},
+	"leaves the queue in an outage": {
+		mustFail: []string{"22 an unlimited wait that has reached a queue outlasts a reboot", "22 an unlimited wait that has reached a queue outlasts a time"},
+		onCommand: func(_ *faultInjector, c *lines.Command) bool {
+			c.WaitMS = new(time.Hour.Milliseconds())
+			return true
+		},
 	},
 	"has no patience": {
 		mustFail: []string{"5 patience"},

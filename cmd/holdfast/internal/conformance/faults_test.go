@@ -20,7 +20,7 @@ var errInjected = errors.New("sabotaged")
 // faults are all seeded client faults, keyed by a description of the misbehaviour.
 var faults = mergeFaults(
 	connectFaults, pipeliningFaults, redirectFaults, dropFaults, releaseFaults, leaseFaults, pingFaults, extendOrderingFaults, boundFaults, cleanupFaults,
-	lateRequestFaults, failoverFaults, abandonedFaults, holdersFaults, weightFaults, conflictFaults, defaultFaults,
+	lateRequestFaults, failoverFaults, abandonedFaults, holdersFaults, weightFaults, conflictFaults, defaultFaults, maxHoldFaults, standaloneFaults,
 )
 
 // alterWelcome returns an onReply hook that applies change to every welcome.

@@ -10,10 +10,10 @@ func Rules() []Rule {
 	required := slices.Concat(
 		driverRules, connectionRules, connSelectionRules, pipeliningRules, redirectRules, dropRules, releaseRules, cancelRules, leaseRules, extendRules, pingRules,
 		extendOrderingRules, boundRules, replacementRules, ticketRules, replayRules, challengeRules, foreignNodeRules, holdersRules, weightRules,
-		oldNodeRules, foreignRedirectRules, conflictRules, defaultRules,
+		oldNodeRules, foreignRedirectRules, conflictRules, defaultRules, maxHoldRules, standaloneRules,
 	)
 	recommended := slices.Concat(
-		echoRules, attemptRules, inDoubtRules, abandonedRules, unansweredRules, nodeListRules, frozenNodeRules, redialRules,
+		echoRules, attemptRules, inDoubtRules, abandonedRules, unansweredRules, nodeListRules, frozenNodeRules, redialRules, outageRules,
 	)
 	var rules []Rule
 	for i, s := range slices.Concat(required, recommended) {

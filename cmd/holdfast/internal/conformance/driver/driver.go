@@ -114,7 +114,7 @@ func (s *session) handleNew(cmd *lines.Command) {
 		return
 	}
 	s.client = c
-	s.writeLine(&lines.Response{ID: cmd.ID, OK: true, Ops: []string{lines.OpHolders, lines.OpFollow, lines.CapabilityWeight, lines.CapabilityBlock}})
+	s.writeLine(&lines.Response{ID: cmd.ID, OK: true, Ops: []string{lines.OpHolders, lines.OpFollow, lines.CapabilityWeight, lines.CapabilityBlock, lines.CapabilityMaxHold}})
 }
 
 func (s *session) handleAcquire(cmd *lines.Command) {

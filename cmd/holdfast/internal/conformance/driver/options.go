@@ -73,6 +73,9 @@ func acquireOptions(cmd *lines.Command) (opts []client.AcquireOption, err error)
 	} else if cmd.AutoExtend != nil {
 		opts = append(opts, client.WithoutAutoExtend())
 	}
+	if cmd.MaxHoldMS != 0 {
+		opts = append(opts, client.WithMaxHold(time.Duration(cmd.MaxHoldMS)*time.Millisecond))
+	}
 	if cmd.Bound {
 		opts = append(opts, client.BoundToConnection())
 	}

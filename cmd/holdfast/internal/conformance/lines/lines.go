@@ -24,6 +24,7 @@ type Command struct {
 	Weight     int    `json:"weight,omitempty"`      // only if the driver lists CapabilityWeight
 	AutoExtend *bool  `json:"auto_extend,omitempty"` // nil: the client's default; only if the driver lists CapabilityBlock
 	Block      bool   `json:"block,omitempty"`       // only if the driver lists CapabilityBlock
+	MaxHoldMS  int64  `json:"max_hold_ms,omitempty"` // only if the driver lists CapabilityMaxHold
 	Bound      bool   `json:"bound,omitempty"`
 	Ticket     string `json:"ticket,omitempty"` // 32 hex digits; empty: the client generates one
 
@@ -62,6 +63,9 @@ const CapabilityBackgroundRelease = "background-release"
 // CapabilityBlock, in Response.Ops, says that the client has the official clients' defaults for
 // extension, and that the driver passes on Command.Block.
 const CapabilityBlock = "block"
+
+// CapabilityMaxHold, in Response.Ops, says that the driver passes on Command.MaxHoldMS.
+const CapabilityMaxHold = "max-hold"
 
 // ModeShared is the Command.Mode of a shared lock.
 const ModeShared = "shared"
