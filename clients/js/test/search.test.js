@@ -11,7 +11,7 @@ import { NOWHERE, simulated } from "./simulated.js";
 // When the active then goes, the time to find the next begins anew.
 simulated("whoever waits in line is served", {}, async (client, node) => {
   node.intercept("A", (request) => setTimeout(() => request.reply("M", NOWHERE), 4000), 4);
-  await client.acquire("jobs");
+  await client.acquire("jobs", { waitMs: 300_000 });
   assert.equal(node.requests("A").length, 5);
 });
 
@@ -42,7 +42,7 @@ test("a process that stands still in a failover goes on", async (t) => {
   try {
     await bothConnected(client);
     node.goDown();
-    const acquired = client.acquire("jobs");
+    const acquired = client.acquire("jobs", { waitMs: 300_000 });
     acquired.catch(() => {}); // awaited below
     await attempts(client);
     passed += 7000;

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import logging
+import math
 import os
 import socket
 import ssl
@@ -30,7 +31,6 @@ _LOGIN_PROBLEM = "an address has a login (the part before @): write it as host:p
 MAX_ADDRESSES = 64  # far above the 8 nodes of a cluster: a node may have several
 MAX_AUTH = 4096  # keeps a hello with the longest owner well within one frame
 MAX_SETTING = 86_400.0
-DEFAULT_MAX_HOLD = 86_400.0
 DEFAULT_PORT = 7620
 DEFAULT_ADDRESS = "127.0.0.1:7620"
 
@@ -236,7 +236,7 @@ class Wish(NamedTuple):
             if self.is_named:
                 raise ValueError("ticket: pass lease or auto_extend too, because its grant can be handed on; or use a block")
             return self
-        if self.max_hold != DEFAULT_MAX_HOLD:
+        if self.max_hold != math.inf:
             raise ValueError("max_hold: needs auto_extend=True if acquire names a lease; without it the lease ends the lock")
         return self._replace(auto_extend=False)
 
@@ -284,7 +284,7 @@ def make_wish(
     if not max_hold > 0:
         raise ValueError(f"max_hold: {max_hold}; must be more than 0 seconds")
     extends = auto_extend is None or bool(auto_extend)
-    if max_hold != DEFAULT_MAX_HOLD and not extends:
+    if max_hold != math.inf and not extends:
         raise ValueError("max_hold: not together with auto_extend=False, where the lease ends the lock")
     if ticket is not None and not (isinstance(ticket, bytes) and len(ticket) == 16 and any(ticket)):
         raise ValueError("ticket: 16 bytes from a cryptographic random source, such as secrets.token_bytes(16)")

@@ -30,8 +30,8 @@ class Candidacy:
         led, self._leads = self._leads, False
         again = self._lock._is_lost if led else self._lock._wait is None and _may_pass(error)
         if again and led:
-            log.warning("standing for election on %r again, because the lock was lost%s", self._lock.key, f": {error}" if error else "")
-        elif again:
+            self._lock._claim.log_loss(f"lock {self._lock.key!r} lost{f': {error}' if error else ''}")
+        if again:
             log.info("standing for election on %r again: %s", self._lock.key, error)
         return again
 

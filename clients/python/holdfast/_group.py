@@ -56,9 +56,12 @@ class Group:
 
     async def _acquire_each(self, wishes: Sequence[Wish], deadline: float | None) -> None:
         ahead = MAX_AHEAD
+        has_reached_node = False  # then an unlimited wait outlasts an outage
         while len(self._holds) < len(wishes):
             left = None if deadline is None else round(max(deadline - now(), 0), 3)
-            self._holds.append(await self._take(wishes[len(self._holds)], left))
+            wish = wishes[len(self._holds)]._replace(patient=has_reached_node)
+            self._holds.append(await self._take(wish, left))
+            has_reached_node = True
             later = wishes[len(self._holds):len(self._holds) + ahead]
             # Two calls that cannot wait could each take one of the keys, and both fail.
             if len(later) > 1 and (deadline is None or now() < deadline):

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import errno
-import logging
 import os
 import random
 import socket
 import ssl
 import sys
-from collections.abc import Awaitable, Callable, Iterator
-from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext, suppress
+from collections.abc import Iterator
+from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext
 from functools import partial
 from typing import Protocol
 
@@ -22,19 +21,17 @@ from ._first_byte import FirstByte
 from ._fork import inode
 from ._identity import Identity
 from ._key_pair import renewed
+from ._listed import ListedInstances
 from ._observe import ConnectionStatus
-from ._remembered import LastAddress, Remembered
-from ._resolve import Resolved, ip_of, resolve, until_resolved
+from ._resolve import resolve
 from ._timeout import NodeTimeout
 from ._tls import TokenTLS
 from ._waiting import Bell, now
-
-log = logging.getLogger("holdfast")
+from ._wire import FrameError
 
 CONNECT_TIMEOUT = 5.0  # of dialling, the TLS handshake and the hello together
 ADDRESS_TIMEOUT = 2.0  # of dialling one address of a name that has more
 LONG_STALL = 1.0  # of this process, after which the node may have stopped waiting for the hello
-SLOW_LOOKUP = 0.25  # after which the IP address that last worked is tried; also the pause between such tries
 
 # An attempt may hang for as long as a release is retried, although a new one would succeed. It must not be cut short,
 # because a slow link needs that time. So while an urgent request waits, further attempts start beside it.
@@ -59,14 +56,12 @@ class Host(Protocol):
     """Who keeps the members."""
 
     config: Config
-    remembered: Remembered
+    listed: ListedInstances
     urgent_waiters: int
     slow_links: set[str]
     inodes: dict[int, int | None]
 
     def joined(self, member: Member, connection: Connection) -> None: ...
-
-    def relocated(self, member: Member, old: Connection, fresh: Connection) -> None: ...
 
     def failed(self, member: Member, error: Exception) -> None: ...
 
@@ -88,6 +83,7 @@ class Member:
         self.connection: Connection | None = None
         self.node = ""  # who answered there last
         self.error: Exception | None = None  # why there is no connection
+        self.logged: str | None = None  # the last such error that was logged since it had one
         self.socket: socket.socket | None = None
 
         self._host = host
@@ -96,12 +92,9 @@ class Member:
         self._principal = self  # for whom it dials
         self._attempts: dict[asyncio.Task[Connection | Exception], Member] = {}  # in flight, oldest first, with who dials
         self._first_byte: FirstByte | None = None  # of the latest TLS handshake
-        self._last_refused = ""  # why this attempt refused the server at the last address, unless the lookup then succeeded
         self._kicked = False
         self._kick = Bell()
         self._kick_interval = MIN_KICK
-        # The lookup that the remembered address has overtaken. If that connection ends first, the next dial takes it over.
-        self._lookup: asyncio.Task[Resolved] | None = None
 
     @property
     def _tls(self) -> ssl.SSLContext | None:
@@ -130,12 +123,6 @@ class Member:
         )
 
     async def run(self) -> None:
-        try:
-            await self._keep_connected()
-        finally:
-            self._discard_lookup()
-
-    async def _keep_connected(self) -> None:
         first = True
         while True:
             began = now()
@@ -166,65 +153,9 @@ class Member:
         connection = self.connection or await self._dial()
         if connection is None:
             return False
-        relocation = asyncio.create_task(self._relocate(connection)) if self._lookup else None
-        try:
-            while connection is not None:
-                # The connection outlives this task: when asyncio.run cancels all tasks, the others still have locks to release.
-                await asyncio.shield(connection.closed)
-                connection = self.connection  # its replacement, if any
-        finally:
-            if relocation is not None:
-                relocation.cancel()
+        # The connection outlives this task: when asyncio.run cancels all tasks, the others still have locks to release.
+        await asyncio.shield(connection.closed)
         return True
-
-    async def _relocate(self, old: Connection) -> None:
-        """Replaces a connection to the remembered address if the name leads elsewhere, once a node there welcomes the client."""
-        found: Resolved = []
-        while True:
-            lookup = self._look_up()
-            await asyncio.wait([lookup])
-            with suppress(Exception):  # a failed lookup changes nothing
-                found = lookup.result()
-            self._discard_lookup()
-            if any(ip_of(entry[0], entry[4]) == old.ip for entry in found):
-                return
-            if fresh := await self._open_replacement(old, found):
-                break
-            await asyncio.sleep(self._pause(first=False))
-        if old.alive:
-            self._host.relocated(self, old, fresh)
-        else:
-            fresh.close(ClosedError("the connection to replace has ended"))
-
-    async def _open_replacement(self, old: Connection, found: Resolved) -> Connection | None:
-        def refusal(identity: Identity) -> str:
-            return self._refusal(None, identity) or old.identity.move_refusal(identity, serving=not old.standby)
-
-        for entry in found:
-            try:
-                async with NodeTimeout(CONNECT_TIMEOUT):
-                    fresh = await self._open(partial(self._connect, found=[entry]), refusal)
-                if fresh.alive:
-                    return fresh
-            except Exception as error:
-                log.debug("cannot move %s to %s: %r", self.address, entry[4][0], error)
-        return None
-
-    def _look_up(self) -> asyncio.Task[Resolved]:
-        """Returns the lookup of the name, and starts one if there is none. An empty result is a failure."""
-
-        async def addresses() -> Resolved:
-            if found := await resolve(*split_address(self.address)):
-                return found
-            raise socket.gaierror(socket.EAI_NONAME, "the name has no address")
-
-        self._lookup = self._lookup or asyncio.create_task(addresses())
-        return self._lookup
-
-    def _discard_lookup(self) -> None:
-        lookup, self._lookup = self._lookup, None
-        if lookup is not None and not lookup.cancel() and not lookup.cancelled():
-            lookup.exception()  # or asyncio would log it
 
     async def _dial(self) -> Connection | None:
         """Joins with the first attempt that succeeds, and ends the others. Returns None when all have failed."""
@@ -247,9 +178,9 @@ class Member:
             done, _ = await asyncio.wait(self._attempts, timeout=due - now(), return_when=asyncio.FIRST_COMPLETED)
             for attempt in [each for each in self._attempts if each in done]:
                 is_oldest = attempt is next(iter(self._attempts))
-                dialler, outcome = self._attempts.pop(attempt), attempt.result()
+                del self._attempts[attempt]
+                outcome = attempt.result()
                 if isinstance(outcome, Connection):
-                    self._take_lookup_from(dialler)
                     return outcome
                 if is_oldest:  # callers give up after failures, which they must not while an older attempt may succeed
                     self._host.failed(self, outcome)
@@ -260,13 +191,8 @@ class Member:
                     self._start_attempt(self._deputy())
         return None
 
-    def _take_lookup_from(self, winner: Member) -> None:
-        if winner is not self:
-            self._discard_lookup()
-            self._lookup = winner._lookup
-
     def _deputy(self) -> Member:
-        """Returns a member that makes one attempt for this one, with a socket and a lookup of its own."""
+        """Returns a member that makes one attempt for this one, with a socket of its own."""
         deputy = Member(self._host, self._listener, self.address)
         deputy.target, deputy._principal = self.target, self
         return deputy
@@ -277,89 +203,48 @@ class Member:
 
     def _end_attempts(self) -> list[asyncio.Task[Connection | Exception]]:
         attempts, self._attempts = self._attempts, {}
-        for attempt, dialler in attempts.items():
+        for attempt in attempts:
             attempt.cancel()
             if attempt.done() and not attempt.cancelled() and isinstance(outcome := attempt.result(), Connection):
                 outcome.close(ClosedError("the connection is not needed"))
-            if dialler is not self:
-                dialler._discard_lookup()
         return list(attempts)
 
     async def _attempt(self, again: bool = False) -> Connection | Exception:
-        last = None if self.target else self._host.remembered.get(self.address)
-        self._last_refused = ""
-        if last is None:
-            self._discard_lookup()
         timeout = NodeTimeout(CONNECT_TIMEOUT)
         try:
             async with timeout:
-                return await (self._reopen(last) if last else self._open(self._connect))
+                return await self._open()
         except Exception as error:  # of any kind: callers wait for the outcome of this attempt
-            self._discard_lookup()
             if timeout.stalled > LONG_STALL and not again:
                 return await self._attempt(again=True)
-            failure = _explained(error, self._config.token_tls)
-            if last and self._last_refused:
-                failure = ConnectionError(f"{failure}; at its last address, {last.ip}: {self._last_refused}")
-            return failure
+            return _explained(error, self._config.token_tls)
 
-    async def _reopen(self, last: LastAddress) -> Connection:
-        """Opens a connection to a name that has worked before. While its lookup fails or is slow, it tries `last`, and
-        does so again after a dial error."""
-        _, port = split_address(self.address)
-        lookup = self._look_up()
-        reached = False  # a server at `last` has accepted a socket
-
-        async def connect_to_last(connection: Connection) -> None:
-            nonlocal reached
-            try:
-                await self._connect(connection, await resolve(last.ip, port))
-            finally:
-                reached = bool(connection.ip)
-
-        await asyncio.wait([lookup], timeout=SLOW_LOOKUP)
-        again = not lookup.done() or lookup.exception() is not None
-        while again:
-            try:
-                async with until_resolved(lookup):
-                    return await self._open(connect_to_last, partial(self._refusal, last.identity))
-            except Exception as error:  # it may come from another server, so the lookup decides
-                log.debug("cannot reuse %s for %s: %r", last.ip, self.address, error)
-            await asyncio.wait([lookup], timeout=SLOW_LOOKUP)
-            again = not reached and not lookup.done()
-        found = await lookup
-        self._discard_lookup()
-        self._last_refused = ""
-        return await self._open(partial(self._connect, found=found))
-
-    async def _open(self, connect: Callable[[Connection], Awaitable[None]], refusal: Callable[[Identity], str] | None = None) -> Connection:
-        """Returns a connection with an accepted welcome. `refusal` replaces the usual check of that."""
-        connection = Connection(self.address, self._config, self._listener, refusal or partial(self._refusal, None))
+    async def _open(self) -> Connection:
+        """Returns a connection with an accepted welcome."""
+        connection = Connection(self.address, self._config, self._listener, self._admit)
         try:
-            await connect(connection)
+            await self._connect(connection)
         except asyncio.CancelledError:
             connection.close(ClosedError("the client was closed"))
             raise
         except Exception as error:
             connection.close(error)
             raise
-        self._host.remembered.add(self.address, connection.ip, connection.identity)
         return connection
 
-    def _refusal(self, earlier: Identity | None, found: Identity) -> str:
-        if earlier and not earlier.matches(found):
-            self._last_refused = "not a node of the cluster that was last seen there"
+    def _admit(self, found: Identity) -> None:
+        """Raises if the node that sent a welcome is refused."""
         redirector, reported = self._principal.redirector, self._principal.reported
         if redirector and (reason := redirector.redirect_refusal(found)):
-            return reason
+            raise FrameError(reason)
         if reported and not reported.matches(found):
-            return "not a node of the cluster that reported this address"
-        return self._last_refused if earlier else ""
+            raise FrameError("not a node of the cluster that reported this address")
+        self._host.listed.admit(self.address, found)
 
-    async def _connect(self, connection: Connection, found: Resolved | None = None) -> None:
+    async def _connect(self, connection: Connection) -> None:
         host, port = split_address(self.address)
         loop = asyncio.get_running_loop()
-        found = found or await resolve(self.target or host, port)
+        found = await resolve(self.target or host, port)
         for last, (family, kind, protocol, _, address) in enumerate(found, 1 - len(found)):
             self.socket = socket.socket(family, kind, protocol)
             try:
@@ -369,7 +254,6 @@ class Member:
                     timeout = NodeTimeout(ADDRESS_TIMEOUT)
                 async with timeout:
                     await loop.sock_connect(self.socket, address)
-                connection.ip = ip_of(family, address)
                 break
             except BaseException as error:
                 self.socket.close()

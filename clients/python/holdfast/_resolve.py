@@ -1,16 +1,14 @@
 """Name resolution that works, and delays nothing, while the program is ending.
 
 asyncio resolves names in a thread pool. Python shuts those pools down as soon as the main thread returns, and waits for
-their threads before it exits.
+their threads before it exits. A thread for each lookup also keeps a slow name from delaying others.
 """
 
 import asyncio
 import ipaddress
 import socket
 import threading
-from collections.abc import AsyncIterator
 from concurrent.futures import Future
-from contextlib import asynccontextmanager
 from typing import Any
 
 Resolved = list[tuple[Any, ...]]  # as from socket.getaddrinfo
@@ -22,11 +20,6 @@ def is_ip(host: str) -> bool:
     except ValueError:
         return False
     return True
-
-
-def ip_of(family: int, address: tuple[Any, ...]) -> str:
-    """Returns the IP address of a socket address, with its scope if it has one."""
-    return f"{address[0]}%{address[3]}" if family == socket.AF_INET6 and address[3] else str(address[0])
 
 
 async def resolve(host: str, port: int) -> Resolved:
@@ -48,20 +41,3 @@ async def resolve(host: str, port: int) -> Resolved:
         except RuntimeError:  # the process has reached its limit of threads
             look_up()
     return await asyncio.wrap_future(found)
-
-
-@asynccontextmanager
-async def until_resolved(lookup: asyncio.Task[Resolved]) -> AsyncIterator[None]:
-    """Interrupts its block with a TimeoutError if the lookup succeeds."""
-
-    async def watch() -> None:
-        await asyncio.wait([lookup])
-        if not lookup.cancelled() and lookup.exception() is None:
-            limit.reschedule(0)
-
-    async with asyncio.timeout(None) as limit:
-        watcher = asyncio.create_task(watch())
-        try:
-            yield
-        finally:
-            watcher.cancel()

@@ -14,6 +14,7 @@ from typing import Any
 import holdfast
 from holdfast._election import Candidacy
 from nodes import PATIENCE, NodeTest
+from scripted import ScriptedNode
 
 
 async def shorten(lock: holdfast.AsyncLock, lease: float) -> None:
@@ -343,10 +344,13 @@ class Endings(AsyncTest):
 
         async def hesitate(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             await asyncio.sleep(0.5)
-            host, port = self.node.address.split(":")
+            host, port = address.split(":")
             node_reader, node_writer = await asyncio.open_connection(host, int(port))
             await asyncio.gather(self.copy(reader, node_writer), self.copy(node_reader, writer))
 
+        clustered = ScriptedNode("n1", active=True)
+        address = await clustered.start()
+        self.addCleanup(clustered.kill)
         server = await asyncio.start_server(hesitate, "127.0.0.1")
         host, port = server.sockets[0].getsockname()
         async with server, holdfast.AsyncClient(["127.0.0.1:1", f"{host}:{port}"], reconnect=0.01) as client:

@@ -313,10 +313,11 @@ class Blocks(SimulatedTest):
             lock = self.client.lock("a", lease=1, auto_extend=False)
             source = rows(lock, self.wait)
             await run(anext(source))
-            await asyncio.sleep(2)
+            with self.assertLogs("holdfast", "WARNING"):
+                await asyncio.sleep(2)
             self.node.token += 1
             async with lock:
-                with self.assertLogs("holdfast", "WARNING"):
+                with self.assertNoLogs("holdfast", "WARNING"):
                     await run(source.aclose())
                 self.assertTrue(lock.held)
 

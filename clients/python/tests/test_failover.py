@@ -26,7 +26,7 @@ class Failover(SimulatedTest):
         self.crashed: set[str] = set()
         self.silent: set[str] = set()
         self.instances = {"n1": "a", "n2": "b", "n3": "c"}
-        self.clusters = dict.fromkeys(self.instances, "")
+        self.clusters = dict.fromkeys(self.instances, "ours")
         self.lists = dict.fromkeys(self.instances, NODES)
         self.dialled: list[str] = []
         self.nodes = {name: self.node(name) for name in ("n1", "n2", "n3")}
@@ -127,16 +127,16 @@ class Failover(SimulatedTest):
         await client.ready()
         await self.fail_n1(crash=True)
         with self.assertRaises(holdfast.NoActiveError):
-            await client.lock("jobs").acquire()
+            await client.lock("jobs").acquire(wait=600)
         self.assertEqual(set(self.dialled), {"10.0.0.1:7620"})
 
     async def test_a_stranger_at_a_reported_address_is_not_used(self) -> None:
         client = self.start(["10.0.0.1:7620"], self.direct)
         await client.ready()
-        self.instances["n2"] = "other"
+        self.instances["n2"], self.clusters["n2"] = "other", "theirs"
         await self.fail_n1(crash=True)
         with self.assertRaises(holdfast.NoActiveError):
-            await client.lock("jobs").acquire()
+            await client.lock("jobs").acquire(wait=600)
         self.assertIn("10.0.0.2:7620", self.dialled)
 
     async def test_a_new_process_is_accepted_only_from_the_same_cluster(self) -> None:
@@ -151,23 +151,24 @@ class Failover(SimulatedTest):
                     self.assertTrue(await client.lock("jobs").acquire())
                 else:
                     with self.assertRaises(holdfast.NoActiveError):
-                        await client.lock("jobs").acquire()
+                        await client.lock("jobs").acquire(wait=600)
                 await client.close()
 
     async def test_the_node_list_of_a_stranger_is_ignored(self) -> None:
         client = self.start(["10.0.0.1:7620"], self.direct)
         await client.ready()
         self.instances["n2"], self.lists["n2"] = "other", "n2=10.0.0.2:7620#other"
+        self.clusters["n2"] = "theirs"
         self.crashed.add("n3")
         await self.fail_n1(crash=True)
         with self.assertRaises(holdfast.NoActiveError):
-            await client.lock("jobs").acquire()
+            await client.lock("jobs").acquire(wait=600)
 
     async def test_an_advertised_address_is_no_balancer(self) -> None:
         client = self.start(["10.0.0.1:7620"], self.direct)
         self.active, self.crashed = "", {"n2", "n3"}
         with self.assertRaises(holdfast.NoActiveError):
-            await client.lock("jobs").acquire()
+            await client.lock("jobs").acquire(wait=600)
         self.assertLessEqual(self.dialled.count("10.0.0.1:7620"), 5)
 
     async def test_switchover_behind_relays(self) -> None:

@@ -67,7 +67,7 @@ class Rollback(SimulatedTest):
     async def test_no_node_is_connected(self) -> None:
         client, node = await self.connect()
         delay_releases(node, 0)
-        task = asyncio.create_task(client.lock_all(["a", "b"]).acquire())
+        task = asyncio.create_task(client.lock_all(["a", "b"]).acquire(wait=60))
         await asyncio.sleep(0.01)
         with mock.patch.object(_member.Member, "_connect", side_effect=ConnectionRefusedError):
             node.cut_all()

@@ -47,11 +47,11 @@ class Start(WatchedTest):
         await self.lock.extend(60)
         self.assert_about(self.lock.remaining, 5)
 
-    async def test_default_longest_hold_applies_only_with_automatic_extension(self) -> None:
-        for auto_extend, hours in (True, 24), (False, 48):
-            with self.subTest(auto_extend=auto_extend):
-                await self.hold(lease=48 * 3600, auto_extend=auto_extend)
-                self.assert_about(self.lock.remaining, hours * 3600)
+    async def test_there_is_no_default_maximum_hold(self) -> None:
+        for options in {}, {"max_hold": 40 * 86_400}:
+            with self.subTest(options):
+                await self.hold(lease=30 * 86_400, auto_extend=True, **options)
+                self.assert_about(self.lock.remaining, 30 * 86_400)
 
 
 class End(WatchedTest):
@@ -100,11 +100,14 @@ class End(WatchedTest):
                 self.assert_lost(reason, 0.1)
                 self.assertEqual(node.released, [1] if reason == EXPIRED else [])
 
-    async def test_pushed_expiry_at_the_end_of_the_longest_hold(self) -> None:
-        node = await self.hold(auto_extend=True, max_hold=2)
-        node.links[0].push_loss(1, "X")
-        await asyncio.sleep(0.01)
-        self.assert_lost(HELD_TOO_LONG, 0)
+    async def test_pushed_expiry_with_a_maximum_hold(self) -> None:
+        for blocked, reason in (0, EXPIRED), (3, HELD_TOO_LONG):
+            with self.subTest(reason):
+                node = await self.hold(auto_extend=True, max_hold=2)
+                node.links[0].push_loss(1, "X")
+                self.now += blocked
+                await asyncio.sleep(0.01)
+                self.assert_lost(reason, blocked)
 
     async def test_pushes_that_arrive_with_the_grant_end_the_lock_once(self) -> None:
         def grant_and_revoke(request: Request) -> None:

@@ -87,11 +87,12 @@ class Redirects(NetworkTest):
         with self.assertRaisesRegex(holdfast.NoActiveError, "n2.test:7620: no quorum"):
             await lock.release()
 
-    async def test_a_standalone_node_is_refused_only_if_a_cluster_leads_to_it(self) -> None:
+    async def test_a_standalone_node_is_refused_if_a_cluster_leads_to_it(self) -> None:
         target = Server("n2", "b", "")
         self.servers = {"10.0.0.1": Server("n1", "a", "ours", "n2.test:7620"), "10.0.0.2": target}
         with self.assertRaisesRegex(holdfast.NoActiveError, "standalone"):
             await self.start("n1.test:7620").lock("a").acquire()
-        self.assertTrue(await self.start("n1.test:7620", "n2.test:7620").lock("b").acquire())
+        with self.assertRaisesRegex(holdfast.NoActiveError, "node n2 has no peers"):
+            await self.start("n1.test:7620", "n2.test:7620").lock("b").acquire()
         self.servers["10.0.0.1"].cluster = ""
         self.assertTrue(await self.start("n1.test:7620").lock("c").acquire())

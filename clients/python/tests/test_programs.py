@@ -114,6 +114,16 @@ class Programs(ProgramTest):
                 await asyncio.sleep(0.05)
             asyncio.run(main())""", "")
 
+    def test_stuck_lookups_do_not_delay_another_name(self) -> None:
+        self.check("""
+            import holdfast, socket, time
+            real = socket.getaddrinfo
+            socket.getaddrinfo = lambda host, *a: real("127.0.0.1", *a) if host == "locks.test" else time.sleep(600)
+            stuck = holdfast.Client([f"stuck-{n}.test" for n in range(40)])  # more than a thread pool has threads
+            stuck.status()
+            with holdfast.Client(address.replace("127.0.0.1", "locks.test")).lock(key, wait=0):
+                print("granted")""", "granted")
+
     def test_a_name_whose_first_address_never_responds(self) -> None:
         self.enterContext(socket.create_server(("127.0.0.2", int(self.node.address.split(":")[1]))))
         self.check("""

@@ -172,16 +172,6 @@ class HangingDial(NetworkTest):
                 self.assertEqual(await self.open_links(), 1)
                 await self.client.close()
 
-    async def test_it_wins_at_the_last_address_while_the_lookup_hangs(self) -> None:
-        await self.hold("n1.test")
-        self.lookup_time = 20
-        await self.cut(lambda _: None, times=1)
-        await self.lock.release()
-        self.servers["10.0.0.2"] = Server("n2", "b", "ours")
-        self.names["n1.test"] = "10.0.0.2"
-        await asyncio.sleep(21)
-        self.assertIn("n2", [each.node for each in self.client.status().connections])
-
     async def test_a_slow_handshake_still_connects(self) -> None:
         await self.hold()
         await self.cut(self.answer_after(4.8))

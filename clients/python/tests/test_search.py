@@ -34,7 +34,7 @@ class Search(unittest.IsolatedAsyncioTestCase):
 
     async def test_a_place_in_line_ends_it(self) -> None:
         """Who waits in line is served. When the active then goes, the time to find the next begins anew."""
-        lock = self.client.lock("jobs")
+        lock = self.client.lock("jobs", wait=600)
         acquired = asyncio.create_task(lock.acquire())
         self.node.busy = True
         for _ in range(4):
@@ -59,7 +59,7 @@ class Search(unittest.IsolatedAsyncioTestCase):
         assert client._core is not None
         self.addCleanup(node.kill)
         node.go_down()
-        return client._core.roster, asyncio.create_task(client.lock("jobs").acquire())
+        return client._core.roster, asyncio.create_task(client.lock("jobs").acquire(wait=600))
 
     async def test_the_process_stands_still(self) -> None:
         """However late it is by the clock, nobody has looked for the next active meanwhile."""

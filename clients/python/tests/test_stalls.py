@@ -65,7 +65,7 @@ class Stalls(SimulatedTest):
             with self.subTest(stalls=stalls):
                 client, node = await self.connect()
                 node.hook = lambda request: request.op in "AR" and (request.reply("M", NOWHERE) or True)
-                acquire = asyncio.create_task(client.lock("a").acquire())
+                acquire = asyncio.create_task(client.lock("a").acquire(wait=600))
                 for seconds in stalls:
                     await asyncio.sleep(0.1)
                     self.now += seconds

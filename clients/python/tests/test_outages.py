@@ -1,0 +1,113 @@
+"""Which waits outlast an outage, what they log, and what a failover costs."""
+
+import asyncio
+import logging
+from typing import Any
+from unittest import mock
+
+import holdfast
+from holdfast._hold import Hold
+from simulated import NOWHERE
+from test_reconnect import NetworkTest, Server
+
+ADDRESS = "10.0.0.1"
+UNAUTHENTICATED, UNAVAILABLE = 2, 6
+
+
+class Outages(NetworkTest):
+    async def asyncSetUp(self) -> None:
+        await super().asyncSetUp()
+        self.node = self.servers[ADDRESS] = Server("n1", "a", "ours")
+        self.warned = self.enterContext(mock.patch.object(logging.getLogger("holdfast"), "warning"))
+
+    @property
+    def warnings(self) -> list[str]:
+        messages = [call.args[0] % call.args[1:] for call in self.warned.call_args_list]
+        return [message for message in messages if message.endswith("still trying")]
+
+    async def queue(self, *locks: holdfast.AsyncLock) -> list[asyncio.Task[bool]]:
+        self.node.intercept("A", times=-1)
+        waits = [asyncio.create_task(lock.acquire()) for lock in locks]
+        await asyncio.sleep(2)
+        return waits
+
+    async def stop(self, seconds: float) -> None:
+        self.refusing = {ADDRESS}
+        self.node.cut_all()
+        await asyncio.sleep(seconds)
+        self.refusing = set()
+
+    async def test_waiters_go_on_and_each_long_outage_is_logged_once(self) -> None:
+        client = self.start(ADDRESS)
+        waits = await self.queue(client.lock("a"), client.lock("b"), client.lock_all(["c", "d"]))
+        for seconds, wanted in ((1, 0), (60, 1), (60, 2)):
+            await self.stop(seconds)
+            await asyncio.sleep(10)
+            self.assertEqual(len(self.warnings), wanted)
+        self.assertRegex(self.warnings[0], "no active node: 10.0.0.1:7620: ")
+        self.node.intercept("A", times=0)
+        self.node.cut_all()
+        self.assertEqual(await asyncio.gather(*waits), [True] * 3)
+
+    async def test_a_redirected_waiter_goes_on(self) -> None:
+        (wait,) = await self.queue(self.start(ADDRESS).lock("jobs"))
+        self.node.intercept("A", times=0)
+        self.node.redirect = ""
+        self.node.answer(self.node.requests("A")[0])
+        await asyncio.sleep(60)
+        self.assertEqual(self.warnings, ["no active node: 10.0.0.1:7620: a standby; still trying"])
+        self.node.redirect = None
+        self.assertTrue(await wait)
+
+    async def test_a_crash_loop_neither_ends_a_wait_nor_spins(self) -> None:
+        self.node.intercept("A", lambda request: request.link.cut(), times=20)
+        began = self.now
+        self.assertTrue(await self.start(ADDRESS).lock("jobs").acquire())
+        self.assertGreater(self.now - began, 2)
+        self.assertEqual(len(self.warnings), 1)
+
+    async def test_a_group_goes_on_after_its_first_grant(self) -> None:
+        self.node.hook = lambda request: request.key == b"b" and not request.refuse(UNAVAILABLE)
+        wait = asyncio.create_task(self.start(ADDRESS).lock_all(["a", "b"]).acquire())
+        await asyncio.sleep(60)
+        self.assertEqual(len(self.warnings), 1)  # although the extensions of "a" are served
+        self.node.intercept("A", times=0)
+        self.assertTrue(await wait)
+
+    async def test_an_acquire_that_was_never_sent_fails_unless_it_is_patient(self) -> None:
+        self.node.redirect = ""
+        with self.assertRaises(holdfast.NoActiveError):
+            await self.start(ADDRESS).lock("jobs").acquire()
+        self.assertEqual(self.warnings, [])
+        with self.assertRaises(TimeoutError):
+            await asyncio.wait_for(self.start(ADDRESS).lead("jobs", mock.AsyncMock()), 11)
+        self.assertEqual(len(self.warnings), 1)
+
+    async def test_a_limited_wait_still_fails(self) -> None:
+        (wait,) = await self.queue(self.start(ADDRESS).lock("jobs", wait=600))
+        await self.stop(30)
+        self.assertIsInstance(wait.exception(), holdfast.NoActiveError)
+
+    async def test_closing_and_a_refusal_end_the_wait(self) -> None:
+        clients = self.start(ADDRESS), self.start(ADDRESS)
+        closed, refused = await self.queue(*(client.lock("jobs") for client in clients))
+        await self.stop(30)
+        self.node.intercept("H", lambda request: request.refuse(UNAUTHENTICATED), times=-1)
+        await clients[0].close()
+        await asyncio.sleep(10)
+        self.assertIsInstance(closed.exception(), holdfast.ClosedError)
+        self.assertIsInstance(refused.exception(), holdfast.UnauthorizedError)
+
+    async def test_redirects_visit_each_lock_once(self) -> None:
+        client, count = self.start(ADDRESS), 50
+        options: dict[str, Any] = {"lease": 600, "on_contended": lambda _: None}
+        for self.node.token in range(1, count + 1):
+            self.assertTrue(await client.lock(f"held/{self.node.token}", **options).acquire())
+        waits = await self.queue(*(client.lock(f"waiting/{n}") for n in range(count)))
+        with mock.patch.object(Hold, "cast_off", autospec=True, side_effect=Hold.cast_off) as visits:
+            for request in self.node.requests("A")[count:]:
+                request.reply("M", NOWHERE)
+            await asyncio.sleep(0.001)
+        self.assertEqual(visits.call_count, count)
+        await client.close()
+        await asyncio.gather(*waits, return_exceptions=True)
