@@ -23,7 +23,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"holdfast/cmd/holdfast/internal/child"
 	"holdfast/cmd/holdfast/internal/cli"
 	"holdfast/cmd/holdfast/internal/goldentest"
 	"holdfast/internal/test/fakeserver"
@@ -41,9 +40,6 @@ func allCommands(cmd *cobra.Command) []*cobra.Command {
 func TestHelp(t *testing.T) {
 	for _, cmd := range allCommands(newRootCmd(cli.NewApp("test", nil, nil, nil))) {
 		name := cmd.Name()
-		if name == "run" && !child.AwaitsDaemons {
-			name += "-macos"
-		}
 		args := strings.Fields(cmd.CommandPath())[1:]
 		o := runCLI(t.Context(), nil, append(args, "--help")...)
 		if o.code != 0 || o.stderr != "" {

@@ -16,7 +16,6 @@ import (
 
 	"go.uber.org/goleak"
 
-	"holdfast/cmd/holdfast/internal/child"
 	"holdfast/cmd/holdfast/internal/session"
 	"holdfast/internal/test/harness"
 	"holdfast/wire"
@@ -40,7 +39,7 @@ func withRace(p harness.Program) harness.Program {
 const pollingNotice = "holdfast: this system tracks processes by polling, so one that detaches from the command at once can be missed\n"
 
 func TestMain(m *testing.M) {
-	if !child.AwaitsDaemons {
+	if tracksByPolling {
 		holdfast.Tags = "maclogic"
 	}
 	// If SIGHUP was ignored when the tests started, the programs under test would inherit that.
@@ -146,7 +145,7 @@ type outputBuffer struct {
 
 func (o *outputBuffer) Write(b []byte) (int, error) {
 	text := b
-	if !child.AwaitsDaemons {
+	if tracksByPolling {
 		text = bytes.ReplaceAll(b, []byte(pollingNotice), nil)
 	}
 	if len(text) == 0 {

@@ -11,7 +11,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"holdfast/cmd/holdfast/internal/child"
 	"holdfast/cmd/holdfast/internal/httpapi"
 )
 
@@ -65,7 +64,7 @@ func TestSIGKILLEndsGrandchildren(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
 	clearEnv := "env -i"
-	if !child.AwaitsDaemons { // polling finds this orphan by its environment
+	if tracksByPolling { // polling finds this orphan by its environment
 		clearEnv = ""
 	}
 	for _, victim := range []string{"run", "guardian"} {

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
-
-	"holdfast/internal/test/harness"
 )
+
+const tracksByPolling = true
 
 func TestRunSaysThatItPolls(t *testing.T) {
 	t.Parallel()
@@ -25,7 +25,7 @@ func TestRunSaysThatItPolls(t *testing.T) {
 }
 
 // The daemon is a server, because macOS hides the environment of its own programs.
-func TestRunLeavesADaemonAndNamesIt(t *testing.T) {
+func TestDaemonKeepsTheLock(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
 	ready := filepath.Join(t.TempDir(), "log")
@@ -36,13 +36,15 @@ func TestRunLeavesADaemonAndNamesIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer unix.Kill(pid, unix.SIGKILL)
-	if o := p.wantExit(9); !strings.Contains(o.stderr, fmt.Sprintf("(pid %d): the lock is not kept", pid)) {
-		t.Errorf("%+v", o)
+	for !strings.Contains(p.stderr.String(), fmt.Sprintf("(pid %d): the lock is kept", pid)) {
+		p.awaitStderr()
 	}
-	s.wantFree("job")
-	if err := unix.Kill(pid, 0); err != nil {
+	s.wantHeld("job")
+	if err := unix.Kill(pid, unix.SIGKILL); err != nil {
 		t.Errorf("the daemon was ended: %v", err)
 	}
+	p.wantExit(9)
+	s.wantFree("job")
 }
 
 // The worker has no marker and outlives its shell. The bystander shares run's process group.
@@ -69,31 +71,6 @@ func TestStoppedJobKeepsTheLockForItsWorker(t *testing.T) {
 	s.wantFree("job")
 }
 
-// The worker does not get the signal that ends its shell, as Gradle's daemon gets no Ctrl-C.
-func TestStoppedJobLeavesNoWorker(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		trap string
-		sig  unix.Signal
-		code int
-	}{
-		"handled":    {`trap 'exit 3' TERM; `, unix.SIGTERM, 3},
-		"no handler": {"", unix.SIGUSR1, exitSignalBase + int(unix.SIGUSR1)},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s := startServer(t)
-			const worker = `trap 'echo ended; exit' TERM; sleep 20 & echo ready; wait`
-			p := s.startRun("job", "--kill-after", "10ms", "--", "/bin/sh", "-c", c.trap+`/bin/sh -c "$0" & wait`, worker)
-			p.wantLine("ready")
-			p.signal(c.sig)
-			p.wantLine("ended")
-			p.wantExit(c.code)
-			s.wantFree("job")
-		})
-	}
-}
-
 func TestCleanupOfAStoppedJobGetsNoSecondSignal(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
@@ -105,27 +82,22 @@ func TestCleanupOfAStoppedJobGetsNoSecondSignal(t *testing.T) {
 	p.wantExit(143)
 }
 
-// A script that is killed can no longer wait for its worker, which ignores SIGTERM here.
-func TestKilledCommandLeavesNoWorker(t *testing.T) {
+// A script that is killed can no longer wait for its worker.
+func TestWorkerOfAKilledCommandKeepsTheLock(t *testing.T) {
 	t.Parallel()
-	const worker = `trap 'echo term' TERM; echo $$ $PPID; while :; do sleep 0.05; done`
-	for _, sig := range []unix.Signal{unix.SIGKILL, unix.SIGABRT} {
-		t.Run(sig.String(), func(t *testing.T) {
-			t.Parallel()
-			s := startServer(t)
-			p := s.startRun("job", "--kill-after", "3s", "--", "/bin/sh", "-c", `ulimit -c 0; trap 'echo listed' USR1; /bin/sh -c "$0" & while :; do wait; done`, worker)
-			var workerPID, scriptPID int
-			fmt.Sscan(p.nextLine(), &workerPID, &scriptPID)
-			p.signal(unix.SIGUSR1) // run lists the job before it forwards a signal
-			p.wantLine("listed")
-			unix.Kill(scriptPID, sig)
-			p.wantLine("term")
-			s.wantHeld("job")
-			if o := p.wantExit(exitSignalBase + int(sig)); o.stdout != "" || !strings.Contains(o.stderr, "because a signal has killed the command") {
-				t.Errorf("%+v", o)
-			}
-			s.wantFree("job")
-			harness.Poll(t, "the worker's end", func() bool { return unix.Kill(workerPID, 0) != nil })
-		})
+	s := startServer(t)
+	const worker = `echo $$ $PPID; while :; do sleep 0.05; done`
+	p := s.startRun("job", "--", "/bin/sh", "-c", `trap 'echo listed' USR1; /bin/sh -c "$0" & while :; do wait; done`, worker)
+	var workerPID, scriptPID int
+	fmt.Sscan(p.nextLine(), &workerPID, &scriptPID)
+	p.signal(unix.SIGUSR1) // run lists the job before it forwards a signal
+	p.wantLine("listed")
+	unix.Kill(scriptPID, unix.SIGKILL)
+	for !strings.Contains(p.stderr.String(), "the lock is kept") {
+		p.awaitStderr()
 	}
+	s.wantHeld("job")
+	unix.Kill(workerPID, unix.SIGKILL)
+	p.wantExit(exitSignalBase + int(unix.SIGKILL))
+	s.wantFree("job")
 }

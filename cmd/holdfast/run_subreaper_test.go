@@ -17,6 +17,8 @@ import (
 	"holdfast/internal/test/harness"
 )
 
+const tracksByPolling = false
+
 // The lock is held until all of the command's descendants have exited.
 func TestRunWaitsForLeftoverProcesses(t *testing.T) {
 	t.Parallel()

@@ -12,7 +12,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"holdfast/cmd/holdfast/internal/child"
 	"holdfast/internal/test/harness"
 )
 
@@ -84,7 +83,7 @@ func (tty *terminal) wantLine(want string) {
 	if !tty.lines.Scan() {
 		tty.t.Fatalf("the terminal ends: %v; want %q", tty.lines.Err(), want)
 	}
-	if !child.AwaitsDaemons && tty.lines.Text()+"\n" == pollingNotice {
+	if tracksByPolling && tty.lines.Text()+"\n" == pollingNotice {
 		tty.wantLine(want)
 		return
 	}

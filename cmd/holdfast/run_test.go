@@ -16,7 +16,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"holdfast/cmd/holdfast/internal/child"
 	"holdfast/internal/test/harness"
 )
 
@@ -232,7 +231,7 @@ func TestRunSignalTerminatesDescendants(t *testing.T) {
 	p.signal(unix.SIGTERM)
 	p.wantExit(143)
 	wantEOF(t, p.stdout)
-	if err := unix.Kill(pid, 0); child.AwaitsDaemons && err != unix.ESRCH { // elsewhere it is a zombie until init reaps it
+	if err := unix.Kill(pid, 0); !tracksByPolling && err != unix.ESRCH { // elsewhere it is a zombie until init reaps it
 		t.Errorf("the command's child after the end: %v", err)
 	}
 	s.wantFree("job")

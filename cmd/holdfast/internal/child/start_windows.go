@@ -14,8 +14,6 @@ import (
 )
 
 const (
-	// AwaitsDaemons reports whether, by default, a job lasts until the processes that outlive its command have exited.
-	AwaitsDaemons = false
 	// HasSignals reports whether a job can be asked to stop. Otherwise it can only be killed.
 	HasSignals = false
 

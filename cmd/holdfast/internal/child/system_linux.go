@@ -6,9 +6,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// AwaitsDaemons reports whether, by default, a job lasts until the processes that outlive its command have exited.
-const AwaitsDaemons = !macLogic
-
 var errNoProc = errors.New("/proc is not mounted for this PID namespace")
 
 // CheckTracking returns an error if the descendants of a command cannot be found reliably.

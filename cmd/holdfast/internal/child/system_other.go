@@ -4,9 +4,6 @@ package child
 
 import "syscall"
 
-// AwaitsDaemons reports whether, by default, a job lasts until the processes that outlive its command have exited.
-const AwaitsDaemons = false
-
 // CheckTracking returns an error if the descendants of a command cannot be found reliably.
 func CheckTracking() error { return checkPolling() }
 

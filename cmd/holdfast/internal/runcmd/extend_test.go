@@ -25,7 +25,7 @@ func withFakeClockLock(t *testing.T, test func(*testing.T, *holdfasttest.Server,
 
 func TestExtenderExtendsAfterEachSixth(t *testing.T) {
 	withFakeClockLock(t, func(t *testing.T, _ *holdfasttest.Server, lock *client.Lock, plan supervise.Schedule) {
-		e := startExtender(lock, plan)
+		e := startExtender(lock, plan, time.Time{})
 		defer e.stop()
 		for second := 1; second <= 50; second++ {
 			time.Sleep(time.Second)

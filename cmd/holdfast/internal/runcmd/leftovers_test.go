@@ -48,7 +48,7 @@ func superviseLeftovers(t *testing.T, steps string, configure func(*runner)) (ac
 		f.process, f.signals = job, signals
 		f.contentionNotices = make(chan string)
 		f.warnings = &warningPrinter{queue: make(chan string, maxQueuedWarnings)}
-		f.options.Quiet, f.options.KillAfter = false, 10*time.Second
+		f.options.KillAfter = 10 * time.Second
 		configure(f.runner)
 		go f.supervise(t.Context(), supervise.NewJob(&f.options, time.Now()))
 		for step := range strings.SplitSeq(steps, ", ") {
@@ -80,41 +80,38 @@ func superviseLeftovers(t *testing.T, steps string, configure func(*runner)) (ac
 
 // Detaching releases the lock, so it is only for a command that nobody has stopped.
 func TestWhatHappensToLeftoverProcesses(t *testing.T) {
-	for _, c := range []struct{ steps, linux, linuxReleaseOnExit, macOS string }{
-		{"exit", "", "detach 100ms", "detach 100ms"},
-		{"exit, signal SIGUSR1", "", "detach 100ms", "detach 100ms"},
-		{"exit, waiter usr1", "", "detach 100ms", "detach 100ms"},
-		{"exit, waiter term", "SIGTERM 1.2s", "detach 100ms", "detach 100ms"},
+	for _, c := range []struct{ steps, byDefault, releaseOnExit string }{
+		{"exit", "", "detach 100ms"},
+		{"exit, signal SIGUSR1", "", "detach 100ms"},
+		{"exit, waiter usr1", "", "detach 100ms"},
+		{"exit, waiter term", "SIGTERM 1.2s", "detach 100ms"},
 
 		// The signal went to the command alone.
-		{"exit SIGHUP", "", "", "SIGTERM 10.1s"},
-		{"exit SIGINT", "", "", "SIGTERM 10.1s"},
-		{"exit SIGQUIT", "", "", "SIGTERM 10.1s"},
-		{"exit SIGTERM", "", "", "SIGTERM 10.1s"},
-		{"exit Ctrl-C", "", "", "SIGTERM 10.1s"},
-		{"exit SIGTERM, waiter term", "SIGTERM 1.2s", "SIGTERM 1.2s", "SIGTERM 1.2s"},
+		{"exit SIGHUP", "", ""},
+		{"exit SIGINT", "", ""},
+		{"exit SIGQUIT", "", ""},
+		{"exit SIGTERM", "", ""},
+		{"exit Ctrl-C", "", ""},
+		{"exit SIGTERM, waiter term", "SIGTERM 1.2s", "SIGTERM 1.2s"},
 
-		{"signal SIGTERM, exit", "", "", "SIGTERM 11.1s"},
-		{"signal SIGTERM, exit SIGKILL", "", "", "SIGTERM 11.1s"},
-		{"signal SIGTERM, exit SIGTERM", "SIGTERM 1s", "SIGTERM 1s", "SIGTERM 1s"},
-		{"signal SIGTERM, signal SIGUSR1, exit", "", "", "SIGTERM 12.1s"},
-		{"signal SIGTERM, signal SIGUSR1, exit SIGTERM", "SIGTERM 2s", "SIGTERM 2s", "SIGTERM 2s"},
-		{"signal SIGHUP, exit SIGHUP", "SIGHUP 1s", "SIGHUP 1s", "SIGHUP 1s, SIGTERM 11.1s"},
-		{"signal SIGHUP, exit, signal SIGHUP", "SIGHUP 2s", "SIGHUP 2s", "SIGHUP 2s, SIGTERM 11.1s"},
-		{"signal SIGUSR1, exit", "", "detach 1.1s", "detach 1.1s"},
-		{"signal SIGUSR1, signal SIGUSR2, exit SIGUSR1", "", "", "SIGTERM 12.1s"}, // on Linux the deadline ends them, as after a crash
-		{"signal SIGUSR1, signal SIGUSR2, exit SIGUSR2", "", "", "SIGTERM 12.1s"},
+		{"signal SIGTERM, exit", "", ""},
+		{"signal SIGTERM, exit SIGKILL", "", ""},
+		{"signal SIGTERM, exit SIGTERM", "SIGTERM 1s", "SIGTERM 1s"},
+		{"signal SIGTERM, signal SIGUSR1, exit", "", ""},
+		{"signal SIGTERM, signal SIGUSR1, exit SIGTERM", "SIGTERM 2s", "SIGTERM 2s"},
+		{"signal SIGHUP, exit SIGHUP", "SIGHUP 1s", "SIGHUP 1s"},
+		{"signal SIGHUP, exit, signal SIGHUP", "SIGHUP 2s", "SIGHUP 2s"},
+		{"signal SIGUSR1, exit", "", "detach 1.1s"},
+		{"signal SIGUSR1, signal SIGUSR2, exit SIGUSR1", "", ""}, // the deadline ends them, as after a crash
+		{"signal SIGUSR1, signal SIGUSR2, exit SIGUSR2", "", ""},
 
-		{"waiter term, exit", "", "SIGTERM 11s", "SIGTERM 11s"},
-		{"waiter term, exit SIGTERM", "SIGTERM 1s", "SIGTERM 1s", "SIGTERM 1s"},
-		{"waiter term, exit, loss", "", "", ""}, // the deadline ends them
-		{"waiter usr1, exit", "", "detach 1.1s", "detach 1.1s"},
-		{"waiter usr1, exit SIGUSR1", "", "", "SIGTERM 11.1s"},
+		{"waiter term, exit", "", "SIGTERM 11s"},
+		{"waiter term, exit SIGTERM", "SIGTERM 1s", "SIGTERM 1s"},
+		{"waiter term, exit, loss", "", ""}, // the deadline ends them
+		{"waiter usr1, exit", "", "detach 1.1s"},
+		{"waiter usr1, exit SIGUSR1", "", ""},
 	} {
-		for releaseOnExit, want := range map[bool]string{false: c.linux, true: c.linuxReleaseOnExit} {
-			if !child.AwaitsDaemons {
-				want = c.macOS
-			}
+		for releaseOnExit, want := range map[bool]string{false: c.byDefault, true: c.releaseOnExit} {
 			if got, _ := superviseLeftovers(t, c.steps, func(r *runner) { r.options.ReleaseOnExit = releaseOnExit }); got != want {
 				t.Errorf("%s (--release-on-exit=%t): %q; want %q", c.steps, releaseOnExit, got, want)
 			}
@@ -122,13 +119,13 @@ func TestWhatHappensToLeftoverProcesses(t *testing.T) {
 	}
 }
 
-// The workers of a command that has crashed are never detached. Unless run awaits daemons, the deadline ends them.
+// The workers of a command that has crashed are never detached. With --release-on-exit, the deadline ends them.
 func TestLeftoversOfACrashedCommand(t *testing.T) {
 	for _, steps := range []string{"exit SIGSEGV", "exit SIGUSR1", "signal SIGUSR1, exit SIGSEGV"} {
 		for _, releaseOnExit := range []bool{false, true} {
 			got, warnings := superviseLeftovers(t, steps, func(r *runner) { r.options.ReleaseOnExit = releaseOnExit })
 			ended := strings.Contains(warnings, "ending them (SIGTERM, SIGKILL after 10s), because a signal has killed the command")
-			if got != "" || ended != (releaseOnExit || !child.AwaitsDaemons) {
+			if got != "" || ended != releaseOnExit {
 				t.Errorf("%s (--release-on-exit=%t): %q, %q", steps, releaseOnExit, got, warnings)
 			}
 		}
@@ -147,19 +144,16 @@ func TestWarningsAboutLeftoverProcesses(t *testing.T) {
 		steps, flag, warning string
 		want                 bool
 	}{
-		{"exit", "", "the lock is not kept", !child.AwaitsDaemons},
-		{"exit", "-q", "the lock is not kept", false},
-		{"exit", "--release-on-exit", "the lock is not kept", false},
-		{"exit SIGTERM", "", "the lock is not kept", false},
-		{"exit SIGTERM", "", "see --release-on-exit", child.AwaitsDaemons},
+		{"exit", "", "see --release-on-exit", true},
+		{"exit", "-q", "see --release-on-exit", true},
+		{"exit", "--release-on-exit", "see --release-on-exit", false},
+		{"exit SIGTERM", "", "see --release-on-exit", true},
 		{"exit SIGTERM", "--release-on-exit", "the lock is kept until they end\n", true},
-		{"exit SIGTERM", "-q", "SIGTERM, because the command was stopped", !child.AwaitsDaemons},
 		{"waiter term, exit", "--release-on-exit", "SIGTERM, because others wait", true},
 	} {
 		_, warnings := superviseLeftovers(t, c.steps, func(r *runner) {
 			r.options.ReleaseOnExit = c.flag == "--release-on-exit"
-			r.options.Quiet = c.flag == "-q"
-			r.warnings.quiet = r.options.Quiet
+			r.warnings.quiet = c.flag == "-q"
 		})
 		if strings.Contains(warnings, c.warning) != c.want {
 			t.Errorf("%+v: %q", c, warnings)

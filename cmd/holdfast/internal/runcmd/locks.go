@@ -29,7 +29,7 @@ type runLocks []runLock
 
 // keep extends lock on schedule from now on, and reports its end.
 func (r *runner) keep(lock *client.Lock) {
-	r.locks = append(r.locks, runLock{lock, startExtender(lock, r.options.Schedule)})
+	r.locks = append(r.locks, runLock{lock, startExtender(lock, r.options.Schedule, time.Time{})})
 	context.AfterFunc(lock.Context(), func() {
 		r.losses <- context.Cause(lock.Context())
 		r.reportLoss()

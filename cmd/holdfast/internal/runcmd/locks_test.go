@@ -39,7 +39,7 @@ func newKeysFixture(t *testing.T, policy supervise.LostPolicy) (*keysFixture, *c
 		flags:    &runFlags{onLost: policy, killAfter: time.Second, lock: lockcmd.Flags{Lease: shortLease, Wait: -1}},
 		warnings: &warningPrinter{quiet: true}, extensionNotices: make(chan struct{}, 1), losses: make(chan error, len(threeKeys)),
 	}
-	f.options = f.flags.superviseOptions(threeKeys[0], true)
+	f.options = f.flags.superviseOptions(threeKeys[0])
 	f.options.Schedule = supervise.NewSchedule(shortLease, policy, time.Second)
 	f.runner.app.Quiet = true
 	f.runner.explainer = lockcmd.NewWaitExplainer(f.runner.app, &f.runner.flags.lock)

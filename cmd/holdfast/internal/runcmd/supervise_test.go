@@ -59,7 +59,7 @@ func startSuperviseFixture(t *testing.T, lease time.Duration, moreKeys ...string
 		app: &cli.App{Quiet: true}, flags: &runFlags{}, warnings: &warningPrinter{quiet: true, queue: s.warnings},
 		losses: make(chan error, 1+len(moreKeys)), extensionNotices: make(chan struct{}, 1),
 		options: supervise.Options{
-			Platform: supervise.Platform{AwaitsDaemons: true, HasSignals: true},
+			Platform: supervise.Platform{HasSignals: true},
 			OnLost:   supervise.OnLostTerm, Schedule: supervise.NewSchedule(lease, supervise.OnLostTerm, 5*time.Second),
 		},
 	}

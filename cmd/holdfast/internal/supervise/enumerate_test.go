@@ -12,8 +12,7 @@ import (
 var depth = flag.Int("depth", 3, "the number of outside events in each enumerated history; one less with -short")
 
 var platforms = map[string]Platform{
-	"Linux":   {AwaitsDaemons: true, HasSignals: true},
-	"macOS":   {HasSignals: true},
+	"Unix":    {HasSignals: true},
 	"Windows": {},
 }
 
@@ -151,7 +150,7 @@ func (w *world) checkState() {
 	w.require(w.gone() || w.killSent || !w.lossHandled || o.OnLost != OnLostKill, "--on-lost kill does not kill at once")
 	w.require(terminated || o.MaxHold == 0 || w.now < o.MaxHold, "the job continues after --max-hold")
 	w.require(terminated || !w.mustEndAfterCrash() || w.now < w.crashedAt+settleDelay, "the worker continues after the command's crash")
-	if w.yielded && o.leavesDaemons() && !w.alive[command] && w.now >= w.exitedAt+settleDelay+o.KillAfter {
+	if w.yielded && o.ReleaseOnExit && !w.alive[command] && w.now >= w.exitedAt+settleDelay+o.KillAfter {
 		w.require(terminated || w.received[worker]&(1<<SIGTERM) != 0, "a daemon keeps the lock of a job that has yielded")
 	}
 	if w.gone() {
@@ -161,10 +160,10 @@ func (w *world) checkState() {
 	w.require(w.nextInstant() != never || !w.killSent, "run waits for ever for a process that survives SIGKILL")
 }
 
-// mustEndAfterCrash reports whether nothing but the command's crash has ended a job that does not await daemons.
+// mustEndAfterCrash reports whether nothing but the command's crash has ended a job with --release-on-exit.
 func (w *world) mustEndAfterCrash() bool {
 	o := w.job.options
-	return w.crashedAt != never && o.leavesDaemons() && w.job.request == noRequest
+	return w.crashedAt != never && o.ReleaseOnExit && w.job.request == noRequest
 }
 
 // checkReasonForSignal requires a reason for the guardian's first signal, and notes if a lease is the reason for one.

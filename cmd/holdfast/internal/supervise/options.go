@@ -4,8 +4,6 @@ import "time"
 
 // Platform is what a system can do.
 type Platform struct {
-	// AwaitsDaemons means that by default a job lasts until the processes that outlive its command have exited.
-	AwaitsDaemons bool
 	// HasSignals means that a job can be asked to stop. Otherwise every signal to all its processes kills them.
 	HasSignals bool
 }
@@ -27,12 +25,8 @@ type Options struct {
 	KillAfter     time.Duration
 	MaxHold       time.Duration // 0 = unlimited
 	ReleaseOnExit bool
-	Quiet         bool
 	Key           string // the first one given, for messages
 
 	OnContended     Signal // 0 = none
 	OnContendedName string
 }
-
-// leavesDaemons reports whether the lock is released as soon as the command exits by itself.
-func (o *Options) leavesDaemons() bool { return o.ReleaseOnExit || !o.AwaitsDaemons }

@@ -62,8 +62,8 @@ func (s *step) onMaxHold() {
 	s.setDeadline()
 }
 
-// onCrash terminates the workers that a killed command can no longer wait for. Where daemons are
-// not awaited, they would otherwise run beside the next holder.
+// onCrash terminates the workers that a killed command can no longer wait for. Under
+// --release-on-exit, they would otherwise run beside the next holder.
 func (s *step) onCrash() {
 	if s.termination.hasBegun() {
 		return

@@ -137,8 +137,8 @@ func (w *world) endCommand(status Exited) {
 	if !fromRun && (stopped || status.Signal != 0) {
 		w.request()
 	}
-	w.byItself = !stopped && o.leavesDaemons() && status.Signal == 0
-	if status.Signal != 0 && !stopped && (!fromRun || o.AwaitsDaemons) {
+	w.byItself = !stopped && o.ReleaseOnExit && status.Signal == 0
+	if status.Signal != 0 && !stopped {
 		w.crashedAt = w.now
 	}
 }

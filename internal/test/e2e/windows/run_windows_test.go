@@ -101,11 +101,24 @@ func TestCtrlCEndsTheWholeJob(t *testing.T) {
 	s.Log.Next(t, "the reason", func(l harness.Line) bool { return strings.Contains(l.Text, "the command was interrupted") })
 }
 
-func TestExitLeavesADaemonAndNamesIt(t *testing.T) {
+func TestDaemonKeepsTheLock(t *testing.T) {
 	t.Parallel()
 	s := startSpawner(t, "", self, "job")
 	fmt.Fprintln(s.input, "exit")
-	expectExit(t, s.Process, 9, fmt.Sprintf("(pid %d): the lock is not kept", s.pid))
+	s.Log.Next(t, "the warning", func(l harness.Line) bool {
+		return strings.Contains(l.Text, fmt.Sprintf("(pid %d): the lock is kept", s.pid))
+	})
+	expect(t, cli(s.server, "acquire", "k", "--lease=30s", "--try"), 75, "")
+	windows.TerminateProcess(s.daemon, 1)
+	expectExit(t, s.Process, 9, "")
+	expect(t, cli(s.server, "acquire", "k", "--lease=30s", "--try"), 0, "")
+}
+
+func TestReleaseOnExitLeavesADaemon(t *testing.T) {
+	t.Parallel()
+	s := startSpawner(t, "--release-on-exit", self, "job")
+	fmt.Fprintln(s.input, "exit")
+	expectExit(t, s.Process, 9, "")
 	expect(t, cli(s.server, "acquire", "k", "--lease=30s", "--try"), 0, "")
 	if s.daemonExitsWithin(time.Second) {
 		t.Error("the daemon was ended")
