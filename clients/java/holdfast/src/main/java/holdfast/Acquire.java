@@ -76,8 +76,10 @@ final class Acquire extends Call<Grant> {
         return Block.excludes(core, ticket) || core.thread().excludes(ticket);
     }
 
-    private boolean isPatient() {
-        return deadline >= FOREVER && (spec.patient || core.config.patient());
+    /** A request with an uncertain outcome has reached a node, which may keep its queue position through the outage. */
+    @Override
+    boolean isPatient() {
+        return deadline >= FOREVER && (uncertain || spec.patient || core.config.patient());
     }
 
     private long remainingWait() {
@@ -86,7 +88,7 @@ final class Acquire extends Call<Grant> {
 
     @Override
     long outageLimit() {
-        return isPatient() ? FOREVER : Math.clamp(remainingWait(), Pool.FAILOVER, OUTAGE_LIMIT);
+        return Math.clamp(remainingWait(), Pool.FAILOVER, OUTAGE_LIMIT);
     }
 
     @Override
@@ -177,7 +179,7 @@ final class Acquire extends Call<Grant> {
         Connection connection = answered.connection();
         long now = core.loop.now();
         List<Hold> conflicts = core.holds.conflicts(ticket, reply.token);
-        Lease lease = new Lease(start, now, reply.lease, leaseAt(connection), now + spec.maxHold());
+        Lease lease = new Lease(start, now, reply.lease, leaseAt(connection), now + spec.maxHold);
         if (lease.lostAt(spec.extendWhile != null) <= now) {
             refuse(answered, reply, "its lease had ended");
         } else if (spec.bound && !connection.binding.confirms(answered, now)) {
@@ -239,7 +241,7 @@ final class Acquire extends Call<Grant> {
         return new NotAcquiredException(name() + ": " + reason);
     }
 
-    /** Gives up in a crash loop. One crash ends all connections to a node, so those that were open at a drop do not count again. */
+    /** Detects a crash loop. One crash ends all connections to a node, so those that were open at a drop do not count again. */
     @Override
     public void onDrop(Request dropped) {
         long now = core.loop.now();
@@ -250,19 +252,20 @@ final class Acquire extends Call<Grant> {
             drops++;
             droppedAt = now;
         }
-        if (drops > core.pool.endpoints.size() && !isPatient()) {
-            request = null;
-            uncertain = true;
-            giveUp();
-        } else {
-            super.onDrop(dropped);
+        request = null;
+        uncertain = true;
+        if (drops > core.pool.endpoints.size()) {
+            onOverdue();
         }
+        super.onDrop(dropped);
     }
 
     @Override
     void onUnreachable(boolean refused) {
-        if (refused || !isPatient()) {
+        if (refused) {
             giveUp();
+        } else {
+            onOverdue();
         }
     }
 

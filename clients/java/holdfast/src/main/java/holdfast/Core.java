@@ -62,7 +62,7 @@ final class Core implements Loop.Driver {
 
     SecureRandom random() {
         if (random == null) {
-            random = new SecureRandom();
+            random = Ticket.systemRandom();
         }
         return random;
     }

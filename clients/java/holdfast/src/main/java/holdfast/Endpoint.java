@@ -24,6 +24,8 @@ final class Endpoint {
     private final List<Connection> overlapping = new ArrayList<>(); // the later dials, oldest first
     private Loop.@Nullable Timer redial;
     private long dialled = -FOREVER;
+    private long rechecked = -FOREVER;
+    private boolean checking = true; // until its first dial, or that of a recheck, has an outcome
     private int turn;
 
     Endpoint(Core core, Address address, int turn) {
@@ -37,6 +39,19 @@ final class Endpoint {
         if (connection == null && core.loop.running() - dialled >= Pool.REDIAL) {
             dial();
         }
+    }
+
+    /** Dials at once, to learn where it leads now. The limit is for addresses that lead to another node each time. */
+    void recheck() {
+        if (connection == null && core.loop.running() - rechecked >= Pool.REDIAL) {
+            rechecked = core.loop.running();
+            checking = true;
+            dial();
+        }
+    }
+
+    boolean isChecking() {
+        return checking;
     }
 
     boolean owns(Connection candidate) {
@@ -76,6 +91,7 @@ final class Endpoint {
         losers.remove(winner);
         overlapping.clear();
         connection = winner;
+        checking = false;
         failure = null;
         node = winner.welcome.node();
         losers.forEach(loser -> loser.close(null));
@@ -86,20 +102,27 @@ final class Endpoint {
             return;
         }
         connection = overlapping.isEmpty() ? null : overlapping.removeFirst();
+        checking = false;
         long reconnect = core.config.reconnect();
         if (wasOpen) {
             redial = core.loop.after(ThreadLocalRandom.current().nextLong(reconnect / 2 + 1), this::dial);
         } else {
-            if (failure == null || failedAt < 0) {
-                core.events.warn("cannot connect to " + address + ": " + Pool.describe(cause));
+            if (!(cause instanceof ListCheck.Refusal refusal && refusal.provisional)) {
+                recordFailure(closed, cause);
             }
-            failedAt = closed.dialled;
             turn++;
             if (connection == null) {
                 redial = core.loop.after(Time.jitter(reconnect), this::dial);
             }
         }
         failure = cause;
+    }
+
+    private void recordFailure(Connection dial, Exception cause) {
+        if (failure == null || failedAt < 0) {
+            core.events.warn("cannot connect to " + address + ": " + Pool.describe(cause));
+        }
+        failedAt = dial.dialled;
     }
 
     /** The client itself has ended the connection. */

@@ -11,8 +11,8 @@ import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A key as a reentrant {@link Lock}, with a fencing token. Its lease is extended for as long as the holding thread lives, up to
- * {@link LockOptions#maxHold}. A pooled thread that forgets to unlock keeps the key for that long.
+ * A key as a reentrant {@link Lock}, with a fencing token. Its lease is extended for as long as the holding thread lives. So a
+ * pooled thread that forgets to unlock keeps the key, unless you set {@link LockOptions#maxHold}.
  *
  * <p>A thread can reenter it through any instance with the same client and key. Every waiting thread queues at the server, so the
  * order is fair among all threads of all processes.

@@ -44,9 +44,9 @@ public final class Grant implements AutoCloseable {
         return hold.isHeld() && !hold.reportsLoss();
     }
 
-    /** Returns how much of the lease the client can count on, or zero if the lock is not held. */
+    /** Returns how much of the lease the client can count on within the maximum hold, or zero if the lock is not held. */
     public Duration remaining() {
-        return isHeld() ? Duration.ofNanos(Math.max(0, hold.lease.until() - hold.core.loop.now())) : Duration.ZERO;
+        return isHeld() ? Duration.ofNanos(hold.lease.remaining(hold.core.loop.now())) : Duration.ZERO;
     }
 
     /** Adds a callback that runs once, on another thread, if the lock is lost before its release or has already been lost. */

@@ -63,6 +63,7 @@ public final class Grants implements AutoCloseable, Iterable<Grant> {
         while (inOrder.size() < keys.size()) {
             long wait = deadline >= FOREVER ? Spec.UNSET : Math.max(0, deadline - core.loop.now());
             new Acquire(core, keys.get(inOrder.size()), forOneKey(spec, wait)).run(inOrder::add);
+            spec.patient = true; // the call has reached a node
             int next = inOrder.size();
             List<String> later = keys.subList(next, Math.min(next + ahead, keys.size()));
             // Two calls that cannot wait could each take one of the keys, and both fail.
@@ -80,7 +81,6 @@ public final class Grants implements AutoCloseable, Iterable<Grant> {
     private static Spec forOneKey(Spec spec, long maxWait) {
         Spec each = spec.copy();
         each.maxWait = maxWait;
-        each.maxHold = spec.maxHold();
         each.extendWhile = Spec.ALWAYS; // while it waits for later keys
         return each;
     }

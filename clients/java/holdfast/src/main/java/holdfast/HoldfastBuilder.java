@@ -57,6 +57,8 @@ public final class HoldfastBuilder {
     /**
      * Sets the nodes, each as {@code host:port} or as a host for port 7620. The client then ignores the environment, unless you call
      * {@link #fromEnv}. The default is {@code HOLDFAST_ADDRS}, or else {@code 127.0.0.1:7620}.
+     *
+     * <p>With several addresses, the client refuses a node that has no peers, unless all of them lead to that node.
      */
     public HoldfastBuilder addresses(String... nodes) {
         return addresses(Arrays.asList(Checks.notNull("addresses", nodes)));
@@ -157,7 +159,7 @@ public final class HoldfastBuilder {
         return this;
     }
 
-    /** If true, an acquire without {@link LockOptions#maxWait} never fails for lack of an active node. */
+    /** If true, an acquire without {@link LockOptions#maxWait} waits for an active node even if it has never reached one. */
     public HoldfastBuilder patient(boolean enabled) {
         patient = enabled;
         return this;

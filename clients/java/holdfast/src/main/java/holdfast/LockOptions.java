@@ -61,9 +61,10 @@ public final class LockOptions {
     }
 
     /**
-     * Limits automatic extension; the lock is then lost and released. The default is 24 hours, and no limit for a leader. Use
-     * {@code ChronoUnit.FOREVER.getDuration()} for no limit. The last extension can reach a whole lease beyond it, so if the holder
-     * dies before that release, the next one may wait that much longer.
+     * Limits how long an extended lock is held. There is no limit by default, so work that hangs keeps its key until the process ends.
+     *
+     * <p>At the limit the lock counts as lost, as in an outage, and the extensions stop. The key stays held until you release it, as
+     * {@code withLock} does when its work returns, or else until the lease ends.
      */
     public LockOptions maxHold(Duration maxHold) {
         return with(s -> s.maxHold = Checks.positive("maxHold", maxHold));

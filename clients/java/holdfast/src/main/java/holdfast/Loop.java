@@ -54,6 +54,10 @@ final class Loop {
     }
 
     final Selector selector;
+
+    /** What {@link #running} leaves out. Tests lower it to skip time. */
+    long paused;
+
     private final long origin = System.nanoTime();
     private final Queue<Runnable> tasks = new ConcurrentLinkedQueue<>();
     private final AtomicBoolean sleeping = new AtomicBoolean();
@@ -67,7 +71,6 @@ final class Loop {
     @SuppressWarnings("UnusedVariable") // it keeps the compiler from removing the allocation
     private volatile byte @Nullable [] probe;
     private long sequence;
-    private long paused;
     private long expectedBy; // when the thread should read the clock again at the latest
 
     Loop() {

@@ -12,7 +12,7 @@ public enum LossReason {
     DENIED("the server says that it is not held", false),
     /** It was bound to a connection that failed and was not replaced in time. */
     DISCONNECTED("its connection was lost", true),
-    /** {@link LockOptions#maxHold} has passed. */
+    /** {@link LockOptions#maxHold} has passed. The key stays held on the server until its release, or the end of its lease. */
     MAX_HOLD("its maximum hold has passed", true),
     /**
      * The client was closed, and the key stays held on the server until it expires. {@link Holdfast#prepareClose} and

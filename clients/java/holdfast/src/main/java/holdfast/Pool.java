@@ -39,6 +39,8 @@ final class Pool {
     final Set<Address> slowLinks = new HashSet<>(); // see Handshake
     final Discovery discovery;
     final Dialer dialer;
+    final ListCheck listCheck;
+    final OutageLog outageLog;
     final StatusSnapshot status = new StatusSnapshot();
 
     private final Core core;
@@ -67,6 +69,8 @@ final class Pool {
         for (int i = 0; i < Math.max(addresses.size(), 2); i++) {
             endpoints.add(new Endpoint(core, addresses.get(i % addresses.size()), i / addresses.size()));
         }
+        listCheck = new ListCheck(addresses, endpoints);
+        outageLog = new OutageLog(core);
         status.update(this, "");
     }
 
@@ -319,6 +323,7 @@ final class Pool {
         }
         closeReplaced();
         reroute();
+        outageLog.tick(isHealthy());
         failUnreachable();
         overlapHangingDials();
     }

@@ -137,7 +137,7 @@ final class Releases {
             core.events.warn("lost the lock \"" + hold.ticket.key + "\": " + loss.description);
             core.events.observe(Event.Kind.LOST, hold.ticket.key, hold.age(), loss.name());
         }
-        if (loss == LossReason.EXPIRED && hold.autoExtends()) {
+        if (loss == LossReason.MAX_HOLD || (loss == LossReason.EXPIRED && hold.autoExtends())) {
             linger();
             return;
         }

@@ -1,7 +1,6 @@
 package holdfast;
 
 import static holdfast.Time.FOREVER;
-import static holdfast.Time.SECOND;
 
 import java.time.Duration;
 import java.util.Arrays;
@@ -15,11 +14,9 @@ final class Spec {
     static final long UNSET = -1;
     static final BooleanSupplier ALWAYS = () -> true;
 
-    private static final long DEFAULT_MAX_HOLD = 24 * 3600 * SECOND;
-
     long lease; // 0 for the server's default
     long maxWait = UNSET;
-    long maxHold = UNSET;
+    long maxHold = FOREVER;
     long holdAtLeast = UNSET;
     int slots;
     int weight = 1;
@@ -59,10 +56,6 @@ final class Spec {
         copy.onContended = onContended;
         copy.onStop = onStop;
         return copy;
-    }
-
-    long maxHold() {
-        return extendWhile == null ? FOREVER : maxHold == UNSET ? DEFAULT_MAX_HOLD : maxHold;
     }
 
     /** Whether a key cannot be granted with both. It does not judge semaphores. */
@@ -111,14 +104,14 @@ final class Spec {
         if (weight > Math.max(slots, 1)) {
             throw Checks.invalid("weight", "is " + weight + "; must be at most slots, which is " + Math.max(slots, 1));
         }
-        if (maxHold != UNSET && extendWhile == null) {
+        if (maxHold < FOREVER && extendWhile == null) {
             throw Checks.invalid("maxHold", "needs autoExtend; without it the lease ends the lock");
         }
         if (holdAtLeast > 0 && bound) {
             throw Checks.invalid("holdAtLeast", "cannot be combined with bound: a bound lock ends with its connection");
         }
-        if (holdAtLeast > maxHold()) {
-            throw Checks.invalid("holdAtLeast", "must be at most maxHold, which is " + Duration.ofNanos(maxHold()));
+        if (holdAtLeast > maxHold) {
+            throw Checks.invalid("holdAtLeast", "must be at most maxHold, which is " + Duration.ofNanos(maxHold));
         }
     }
 }

@@ -2,6 +2,7 @@ package holdfast;
 
 import static holdfast.Time.MILLI;
 
+import java.security.NoSuchAlgorithmException;
 import java.security.SecureRandom;
 
 /** The identity and arguments of one acquire. A node gives every request with the same ticket the same grant. */
@@ -29,7 +30,7 @@ final class Ticket {
     /** The token of its hold, or 0. Only the hold may release that grant, because it may be meant to last. */
     long heldToken;
 
-    private final byte[] bytes;
+    private byte[] bytes;
     private long attempt; // the number of requests that could make a grant
 
     Ticket(String key, Spec spec) {
@@ -40,10 +41,19 @@ final class Ticket {
         bytes = spec.ticket == null ? new byte[BYTES] : spec.ticket;
     }
 
+    /** Returns a generator whose seeds come straight from the operating system. */
+    static SecureRandom systemRandom() {
+        try {
+            return SecureRandom.getInstance("NativePRNGNonBlocking"); // the default's seeds can block on Linux before 5.6
+        } catch (NoSuchAlgorithmException _) { // as on Windows
+            return new SecureRandom();
+        }
+    }
+
     /** Returns the next request for the lock. A wait of 0 is a try. */
     Frame acquire(long wait, SecureRandom random) {
         if (++attempt == 1 && generated) {
-            random.nextBytes(bytes);
+            bytes = random.generateSeed(BYTES); // nextBytes has a buffer, which two copies of a memory snapshot would share
         }
         int flags = holdFlags() | (wait == 0 ? TRY : 0) | (attempt > 1 || !generated ? RETRY : 0) | (spec.resize ? RESIZE : 0)
                 | (spec.value.length > 0 ? VALUE : 0) | (spec.weight > 1 ? WEIGHT : 0);

@@ -6,6 +6,11 @@ record Welcome(boolean active, String node, long defaultLease, String instance, 
     static final int BASELINE = 1 | 4 | 8 | 16;
     static final int LOSSLESS = 2;
 
+    /** Whether the node has no peers. The active node of a cluster always has a cluster ID. */
+    boolean isStandalone() {
+        return active && cluster.isEmpty();
+    }
+
     boolean has(int wanted) {
         return (features & wanted) == wanted;
     }

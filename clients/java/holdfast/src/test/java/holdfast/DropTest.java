@@ -65,10 +65,20 @@ class DropTest extends ServerTestBase {
     }
 
     @Test
-    void acquireGivesUpInACrashLoop() throws Exception {
+    void unlimitedWaitOutlastsACrashLoop() throws Exception {
+        try (Relay relay = new Relay(server); Holdfast relayed = connect(relay)) {
+            relay.drop(key, 10);
+            try (Grant grant = relayed.acquire(key, DEFAULTS)) {
+                assertTrue(grant.isHeld());
+            }
+        }
+    }
+
+    @Test
+    void limitedWaitGivesUpInACrashLoop() throws Exception {
         try (Relay relay = new Relay(server); Holdfast relayed = connect(relay)) {
             relay.drop(key, 20); // it must give up long before these are used up
-            assertThrows(NoActiveException.class, () -> relayed.acquire(key, DEFAULTS));
+            assertThrows(NoActiveException.class, () -> relayed.acquire(key, DEFAULTS.maxWait(ofMillis(600_000))));
             relay.drop(key, 0);
         }
     }

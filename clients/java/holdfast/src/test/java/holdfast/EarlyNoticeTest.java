@@ -11,14 +11,19 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.testing.Relay;
 import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.Consumer;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** An extended lock whose extensions fail is lost before its lease ends, and stays held on the server until its work has stopped. */
+/** An extended lock is lost before its lease ends, in an outage or at its maximum hold, and stays held until its work has stopped. */
 class EarlyNoticeTest extends ServerTestBase {
     private static final LockOptions SHORT = DEFAULTS.lease(ofSeconds(3));
 
@@ -62,6 +67,61 @@ class EarlyNoticeTest extends ServerTestBase {
                 await("the release", () -> form.equals("ticket") || node.releases.get() > 0);
             }
             assertEquals(form.equals("ticket") ? 0 : 1, node.releases.get());
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"withLock", "bound", "tryWithLock", "withLockAsync", "acquireAll", "lock"})
+    void maximumHoldFreesTheKeyOnlyWhenTheWorkReturns(String form) throws Exception {
+        LockOptions options = EXTENDED.lease(ofSeconds(600)).maxHold(Duration.ofMillis(300));
+        Consumer<Grant> work = grant -> {
+            while (grant.isHeld()) {
+                LockSupport.parkNanos(Time.MILLI);
+            }
+            CompletableFuture.runAsync(grant.hold::advance, grant.hold.core.loop::execute).join();
+            assertTrue(isKeptFromRepairs(grant.hold));
+            assertEquals(1, CompletableFuture.supplyAsync(() -> count(server, key, "holders_total")).join()); // this thread is interrupted
+        };
+        try (Logs logs = new Logs()) {
+            LockLostException loss = assertThrows(LockLostException.class, () -> runAs(form, options, work));
+            assertEquals(LossReason.MAX_HOLD, loss.reason());
+            other.acquire(key).close();
+            client.close();
+            assertEquals(2, logs.text().split("lost the lock \"" + key, -1).length, logs.text());
+        }
+    }
+
+    private void runAs(String form, LockOptions options, Consumer<Grant> work) throws Throwable {
+        switch (form) {
+            case "withLock" -> client.withLock(key, options, work::accept);
+            case "bound" -> client.withLock(key, options.bound(), work::accept);
+            case "tryWithLock" -> client.tryWithLock(key, options.holdAtLeast(Duration.ofMillis(100)), work::accept).get();
+            case "withLockAsync" -> throw assertThrows(ExecutionException.class,
+                    client.withLockAsync(key, options, grant -> CompletableFuture.runAsync(() -> work.accept(grant)))::get).getCause();
+            case "acquireAll" -> {
+                try (Grants grants = client.acquireAll(List.of(key), options)) {
+                    work.accept(grants.get(key));
+                }
+            }
+            default -> {
+                FencedLock lock = client.lock(key, options);
+                lock.lock();
+                work.accept(lock.grant());
+                lock.unlock();
+            }
+        }
+    }
+
+    @Test
+    void thereIsNoDefaultMaximumHold() throws Exception {
+        try (ScriptedNode node = TryTestBase.forgetfulNode(); Holdfast holder = TryTestBase.clientOf(node)) {
+            node.leaseMillis = (int) Duration.ofDays(20).toMillis();
+            assertEquals(19, holder.acquire("plain").remaining().toDays());
+            FencedLock lock = holder.lock("view");
+            lock.lock();
+            assertEquals(19, lock.grant().remaining().toDays());
+            assertEquals(19, holder.acquireAll(List.of("group")).get("group").remaining().toDays());
+            assertEquals(19, holder.acquire("limited", DEFAULTS.maxHold(Duration.ofDays(30))).remaining().toDays());
         }
     }
 

@@ -19,7 +19,8 @@ class ForwardingTest {
     @Test
     void directConnectionIsUsedAfterARelaysWelcome() throws Exception {
         Semaphore welcomes = new Semaphore(0);
-        try (ScriptedNode node = new ScriptedNode("n1", "127.0.0.1", 0, ""); ScriptedNode relay = new ScriptedNode("n1", "127.0.0.1", 0, "")) {
+        try (ScriptedNode node = new ScriptedNode("n1", "127.0.0.1", 0, "ours");
+                ScriptedNode relay = new ScriptedNode("n1", "127.0.0.1", 0, "ours")) {
             node.redirect = "";
             relay.redirect = "";
             String direct = "127.0.0.1:" + node.port();
@@ -42,7 +43,7 @@ class ForwardingTest {
     /** The reconnect interval does not delay it, also after the loss of the forwarded connection. */
     @Test
     void standbyIsRedialledSoonAfterItNamesANodeOutOfReach() throws Exception {
-        try (ScriptedNode standby = standby(); ScriptedNode active = new ScriptedNode("n2", "127.0.0.1", 0, "");
+        try (ScriptedNode standby = standby(); ScriptedNode active = new ScriptedNode("n2", "127.0.0.1", 0, "ours");
                 Holdfast client = connect(standby, Duration.ofHours(1))) {
             standby.forwardsTo = active;
             assertEquals(active.token, client.acquire("a").token());
@@ -53,7 +54,7 @@ class ForwardingTest {
 
     @Test
     void standbyThatForwardsLateIsRedialledAgain() throws Exception {
-        try (ScriptedNode standby = standby(); ScriptedNode active = new ScriptedNode("n2", "127.0.0.1", 0, "");
+        try (ScriptedNode standby = standby(); ScriptedNode active = new ScriptedNode("n2", "127.0.0.1", 0, "ours");
                 Holdfast client = connect(standby, Duration.ofMillis(500))) {
             client.status(); // starts the search for the active node
             await("a redial in vain", () -> standby.ended.get() > 0);
@@ -75,7 +76,7 @@ class ForwardingTest {
 
     @Test
     void standbyIsSparedWhileItNamesAConfiguredNodeThatIsDown() throws Exception {
-        try (ScriptedNode standby = standby(); ScriptedNode active = new ScriptedNode("n2", "127.0.0.1", 0, "")) {
+        try (ScriptedNode standby = standby(); ScriptedNode active = new ScriptedNode("n2", "127.0.0.1", 0, "ours")) {
             String first = "127.0.0.1:" + standby.port();
             standby.redirect = "127.0.0.1:" + active.port();
             Semaphore welcomes = new Semaphore(0);
@@ -92,7 +93,7 @@ class ForwardingTest {
     }
 
     private static ScriptedNode standby() throws IOException {
-        ScriptedNode standby = new ScriptedNode("n1", "127.0.0.1", 0, "");
+        ScriptedNode standby = new ScriptedNode("n1", "127.0.0.1", 0, "ours");
         standby.redirect = "127.0.0.1:1";
         return standby;
     }

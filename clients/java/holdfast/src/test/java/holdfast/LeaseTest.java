@@ -43,13 +43,14 @@ class LeaseTest {
         assertEquals(List.of(5960L, 5990L, 6000L), times(lease));
     }
 
-    @Test
-    void maximumHoldHasNoMargin() {
-        Lease lease = new Lease(0, 0, 60, 60, 65);
-        assertEquals(LossReason.EXPIRED, lease.reasonAt(lease.lostAt(true)));
+    @ParameterizedTest
+    @CsvSource({"65, 65, MAX_HOLD", "70, 70, MAX_HOLD", "75, 70, EXPIRED", "500, 70, EXPIRED"})
+    void lockIsLostAtItsMaximumHoldOrItsNotice(long maxUntil, long lostAt, LossReason reason) {
+        Lease lease = new Lease(0, 0, 60, 60, maxUntil);
         lease.onExtended(20, 60);
-        assertEquals(List.of(FOREVER, 65L, 65L), times(lease));
-        assertEquals(LossReason.MAX_HOLD, lease.reasonAt(lease.lostAt(true)));
+        assertEquals(List.of(40L, lostAt, 80L), times(lease));
+        assertEquals(reason, lease.reasonAt(lostAt));
+        assertEquals(Math.min(maxUntil, 80) - 30, lease.remaining(30));
     }
 
     private static List<Long> times(Lease lease) {
@@ -61,8 +62,9 @@ class LeaseTest {
     @CsvSource({"5", "900"})
     void slowCommitsStillReachTheMaximumHold(long commit) {
         Lease lease = new Lease(0, 0, 60_000, 60_000, 90_000);
-        lease.onExtended(lease.renewAt(), lease.length - commit);
-        lease.onExtended(lease.renewAt(), lease.length - commit);
-        assertEquals(List.of(true, 90_000L), List.of(lease.hasReachedMaxHold(), lease.until()));
+        while (lease.renewAt() < lease.lostAt(true)) {
+            lease.onExtended(lease.renewAt(), lease.length - commit);
+        }
+        assertEquals(90_000L, lease.lostAt(true));
     }
 }

@@ -169,6 +169,7 @@ class ReleaseTest extends ServerTestBase {
         assertThrows(ReleaseFailedException.class, all::close);
         assertFails(ReleaseFailedException.class, extended.releaseAsync());
         await("the maximum hold", () -> !limited.isHeld());
+        assertThrows(LockLostException.class, limited::close);
         assertThrows(ReleaseFailedException.class, lock::unlock);
         relay.drop(key, 0);
         relay.up();

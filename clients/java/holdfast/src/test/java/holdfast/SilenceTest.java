@@ -28,8 +28,8 @@ class SilenceTest {
 
     @BeforeEach
     void connect() throws Exception {
-        active = new ScriptedNode("n1", "127.0.0.1", 0, "");
-        standby = new ScriptedNode("n2", "127.0.0.1", 0, "");
+        active = new ScriptedNode("n1", "127.0.0.1", 0, "ours");
+        standby = new ScriptedNode("n2", "127.0.0.1", 0, "ours");
         standby.redirect = "";
         client = Holdfast.builder().addresses("127.0.0.1:" + active.port(), "127.0.0.1:" + standby.port()).ping(LONG, LONG).build();
         core = client.acquire("first").hold.core;

@@ -3,7 +3,6 @@ package holdfast.spring.integration;
 import holdfast.FencedLock;
 import holdfast.Holdfast;
 import holdfast.LockOptions;
-import java.time.temporal.ChronoUnit;
 import java.util.Objects;
 import java.util.concurrent.locks.Lock;
 import org.springframework.integration.support.locks.ExpirableLockRegistry;
@@ -19,8 +18,8 @@ import org.springframework.integration.support.locks.ExpirableLockRegistry;
  * }
  * </pre>
  *
- * <p>A lease is extended for as long as the holding thread lives. There is no maximum hold, because the usual 24 hours would depose a
- * leader every day. Closing the client waits up to 30 s for the locks to be unlocked.
+ * <p>A lease is extended for as long as the holding thread lives, unless the options have a {@code maxHold}, which would also
+ * depose a leader. Closing the client waits up to 30 s for the locks to be unlocked.
  *
  * <p>{@code LockRegistryLeaderInitiator} notices a lost lock only at its next heartbeat, by default within 500 ms. Until then an old
  * leader can overlap its successor, so its writes need fencing. {@code Candidate.onGranted} runs on the thread that holds the lock,
@@ -42,15 +41,14 @@ public final class HoldfastLockRegistry implements ExpirableLockRegistry<Lock> {
     }
 
     /**
-     * Creates a registry with a key prefix and options, such as the lease. Their {@code maxHold} is ignored.
+     * Creates a registry with a key prefix and options, such as the lease.
      *
-     * @throws IllegalArgumentException if the prefix is not valid in a key, or the options have a wait, a ticket,
-     *     {@code holdAtLeast} or {@code autoExtend(false)}
+     * @throws IllegalArgumentException if the prefix is not valid in a key, or the options have a wait, a ticket or {@code holdAtLeast}
      */
     public HoldfastLockRegistry(Holdfast holdfast, String keyPrefix, LockOptions options) {
         this.holdfast = Objects.requireNonNull(holdfast, "holdfast: must not be null");
         this.keyPrefix = Objects.requireNonNull(keyPrefix, "keyPrefix: must not be null");
-        this.options = Objects.requireNonNull(options, "options: must not be null").maxHold(ChronoUnit.FOREVER.getDuration()).delayClose();
+        this.options = Objects.requireNonNull(options, "options: must not be null").delayClose();
         obtain("x"); // validates the prefix and the options when the application starts; nothing is sent
     }
 

@@ -7,7 +7,9 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.Grant;
 import holdfast.Holdfast;
+import holdfast.LockLostException;
 import holdfast.LockOptions;
+import holdfast.LossReason;
 import holdfast.testing.Cluster;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
@@ -46,15 +48,25 @@ class HoldfastLockRegistryTest {
     }
 
     @Test
-    void aLockOutlivesItsLeaseAndHasNoMaximumHold() throws InterruptedException {
+    void aLockOutlivesItsLease() throws InterruptedException {
         try (Cluster cluster = Cluster.single(); Holdfast holdfast = cluster.builder().build()) {
-            LockOptions options = LockOptions.defaults().lease(Duration.ofSeconds(3)).maxHold(Duration.ofMillis(100));
+            LockOptions options = LockOptions.defaults().lease(Duration.ofSeconds(3));
             HoldfastLockRegistry registry = new HoldfastLockRegistry(holdfast, "", options);
             registry.executeLocked("long", () -> {
                 assertTrue(registry.obtain("long").grant().remaining().toMillis() <= 3000);
                 Thread.sleep(3100);
                 assertTrue(registry.obtain("long").isHeldByCurrentThread());
             });
+        }
+    }
+
+    @Test
+    void maximumHoldOfTheOptionsApplies() throws InterruptedException {
+        try (Cluster cluster = Cluster.single(); Holdfast holdfast = cluster.builder().build()) {
+            var lock = new HoldfastLockRegistry(holdfast, "", LockOptions.defaults().maxHold(Duration.ofMillis(100))).obtain("limited");
+            lock.lockInterruptibly();
+            Cluster.await("the loss", () -> !lock.isHeldByCurrentThread());
+            assertEquals(LossReason.MAX_HOLD, assertThrows(LockLostException.class, lock::unlock).reason());
         }
     }
 

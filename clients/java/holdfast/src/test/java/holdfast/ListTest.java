@@ -1,0 +1,97 @@
+package holdfast;
+
+import static holdfast.testing.Cluster.await;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import holdfast.testing.Relay;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.concurrent.Future;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** A client with several addresses uses a node without peers only if all of them lead to it. */
+class ListTest extends ServerTestBase {
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void nodeWithoutPeersIsRefused(boolean otherIsDown) throws Exception {
+        try (ScriptedNode n1 = node("n1", ""); Relay n0 = new Relay(server)) {
+            if (otherIsDown) {
+                n0.down();
+            }
+            try (Holdfast listed = Holdfast.builder().addresses("127.0.0.1:" + n1.port(), n0.address()).build()) {
+                String message = assertThrows(NoActiveException.class, () -> listed.acquire(key)).getMessage();
+                assertTrue(message.contains("node n1 has no peers, and the listed address " + n0.address()
+                        + " is not known to lead to it: set HOLDFAST_PEERS on the nodes, or list only one address"), message);
+            }
+        }
+    }
+
+    @Test
+    void clusterIsUsedBesideANodeWithoutPeers() throws Exception {
+        try (ScriptedNode alone = node("n1", ""); ScriptedNode member = node("n2", "ours")) {
+            member.token = alone.token + 1;
+            member.withholdsWelcomes = true;
+            try (Holdfast listed = clientOf(alone, member)) {
+                Future<Grant> grant = listed.acquireAsync(key, EXTENDED);
+                await("the first welcome", () -> alone.hellos.get() > 0);
+                member.withheld.take().call();
+                assertEquals(member.token, grant.get().token());
+            }
+        }
+    }
+
+    /** Scripted nodes of one name have one instance ID. */
+    @Test
+    void addressesOfOneNodeNeitherFailNorLogWhileOneIsSlow() throws Exception {
+        try (Logs logs = new Logs(); ScriptedNode fast = node("n1", ""); ScriptedNode slow = node("n1", "")) {
+            slow.withholdsWelcomes = true;
+            try (Holdfast listed = clientOf(fast, slow)) {
+                Future<Boolean> acquired = inThread(() -> listed.tryAcquire(key).isPresent());
+                await("repeated refusals", () -> fast.ended.get() >= 2);
+                slow.withheld.take().call();
+                assertTrue(acquired.get());
+            }
+            assertFalse(logs.text().contains("no peers"), logs.text());
+        }
+    }
+
+    /** The client is idle, and its reconnect interval is a day, so only the check itself can dial. */
+    @Test
+    void newInstanceHasTheOtherAddressesDialledOnce() throws Exception {
+        try (ScriptedNode n1 = node("n1", ""); ScriptedNode n2 = node("n2", "")) {
+            n2.withholdsWelcomes = true;
+            try (Logs logs = new Logs(); Holdfast _ = clientOf(n1, n2)) {
+                await("the first refusal", () -> n1.ended.get() == 1);
+                n2.withheld.take().call();
+                await("the final refusal", () -> logs.text().contains("node n1 has no peers"));
+            }
+            assertEquals(2, n1.accepted.get());
+            assertEquals(1, n2.accepted.get());
+        }
+    }
+
+    @Test
+    void addressesOfOneNodeOutlastItsRestart() throws Exception {
+        try (Relay relay = new Relay(server); Holdfast listed = Holdfast.builder().addresses(server.address(0), relay.address()).build()) {
+            listed.tryAcquire(key).orElseThrow().close();
+            server.killAll();
+            server.restartAll();
+            assertTrue(listed.tryAcquire(key, DEFAULTS.maxWait(Duration.ofSeconds(30))).isPresent());
+        }
+    }
+
+    private static ScriptedNode node(String name, String cluster) throws IOException {
+        return new ScriptedNode(name, "127.0.0.1", 0, cluster);
+    }
+
+    private static Holdfast clientOf(ScriptedNode... nodes) {
+        return Holdfast.builder().addresses(Arrays.stream(nodes).map(node -> "127.0.0.1:" + node.port()).toList())
+                .reconnect(Duration.ofDays(1)).build();
+    }
+}

@@ -1,0 +1,140 @@
+package holdfast;
+
+import static holdfast.testing.Cluster.await;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import holdfast.testing.Relay;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import java.util.concurrent.Semaphore;
+import org.junit.jupiter.api.Test;
+
+/** A wait without a limit outlasts an outage once it has reached a node, and the log tells of that outage. */
+class PatienceTest extends ServerTestBase {
+    private static final String WARNING = "; still waiting";
+
+    @Test
+    void onlyUnlimitedWaitsThatHaveReachedANodeOutlastAnOutage() throws Exception {
+        try (Logs logs = new Logs(); Relay relay = new Relay(server); Holdfast relayed = server.builder().addresses(relay.address()).build()) {
+            Core core = relayed.acquire(key + "/first").hold.core;
+            Grant held = other.acquire(key);
+            Future<Long> block = inThread(() -> relayed.callWithLock(key, Grant::token));
+            Future<Grant> cancelled = relayed.acquireAsync(key, EXTENDED);
+            Future<Grant> limited = relayed.acquireAsync(key, EXTENDED.maxWait(Duration.ofHours(1)));
+            awaitWaiters(3);
+            relay.down();
+            await("the outage", () -> relayed.status().active().isEmpty());
+            skip(core, Pool.FAILOVER);
+            assertThrows(NoActiveException.class, () -> relayed.acquire(key)); // it is never sent
+            assertFails(NoActiveException.class, limited);
+            assertTrue(cancelled.cancel(false));
+            await("the warning", () -> warnings(logs, core) > 0);
+            assertFalse(block.isDone());
+            relay.up();
+            held.close();
+            assertTrue(block.get() > held.token());
+            assertEquals(1, warnings(logs, core), logs.text());
+            assertTrue(logs.text().contains("no active node (" + relay.address() + ": "), logs.text());
+        }
+    }
+
+    @Test
+    void redirectedWaitOutlastsItsTimeLimitAndEachOutageIsLoggedOnce() throws Exception {
+        try (Logs logs = new Logs(); ScriptedNode node = TryTestBase.forgetfulNode(); Holdfast waiting = TryTestBase.clientOf(node)) {
+            Core core = waiting.acquire("first").hold.core;
+            for (int outage = 1; outage <= 2; outage++) {
+                node.redirect = "";
+                List<Call<Grant>> calls = List.of(acquire(core, "a" + outage), acquire(core, "b" + outage));
+                CompletableFuture.runAsync(() -> calls.forEach(Call::start), core.loop::execute).join();
+                await("the redirect", () -> waiting.status().active().isEmpty());
+                skip(core, Call.OUTAGE_LIMIT);
+                int expected = outage;
+                await("the warning", () -> warnings(logs, core) >= expected);
+                node.redirect = null;
+                for (Call<Grant> call : calls) {
+                    assertEquals(node.token, call.result.get().token());
+                }
+                assertEquals(outage, warnings(logs, core), logs.text());
+                skip(core, Time.SECOND);
+            }
+            assertTrue(logs.text().contains("no active node (127.0.0.1:" + node.port() + ": not active)"), logs.text());
+        }
+    }
+
+    @Test
+    void leaderLogsNodesThatRespondButAreNotActive() throws Exception {
+        try (Logs logs = new Logs(); ScriptedNode node = TryTestBase.forgetfulNode(); Holdfast leader = TryTestBase.clientOf(node)) {
+            Core core = leader.acquire("first").hold.core;
+            node.redirect = "";
+            leader.acquireAsync("second", EXTENDED.maxWait(Duration.ZERO));
+            await("the redirect", () -> leader.status().active().isEmpty());
+            CompletableFuture<Boolean> led = new CompletableFuture<>();
+            inThread(() -> {
+                leader.lead(key, grant -> {
+                    led.complete(true);
+                    new Semaphore(0).acquire(); // until the client is closed
+                });
+                return true;
+            });
+            await("the warning", () -> {
+                skip(core, Call.OUTAGE_LIMIT);
+                return logs.text().contains("acquire \"" + key + "\": no active node");
+            });
+            node.redirect = null;
+            assertTrue(led.get());
+        }
+    }
+
+    @Test
+    void groupThatHasAKeyWaitsForTheNextInSpiteOfRefusals() throws Exception {
+        try (Logs logs = new Logs(); Relay relay = new Relay(server); Holdfast relayed = server.builder().addresses(relay.address()).build()) {
+            Core core = relayed.acquire(key).hold.core;
+            relay.refuse(key + "/b", Reply.UNAVAILABLE, Integer.MAX_VALUE);
+            Future<Grants> group = inThread(() -> relayed.acquireAll(List.of(key + "/a", key + "/b")));
+            await("the refusal", () -> relayed.status().active().isEmpty());
+            skip(core, Call.OUTAGE_LIMIT);
+            await("the warning", () -> group.isDone() || warnings(logs, core) > 0);
+            relay.refuse(key + "/b", Reply.UNAVAILABLE, 0);
+            assertTrue(group.get().isHeld());
+        }
+    }
+
+    @Test
+    void nodeThatIsTooOldStillEndsTheWait() throws Exception {
+        try (ScriptedNode node = TryTestBase.forgetfulNode(); Holdfast waiting = TryTestBase.clientOf(node)) {
+            node.withholds = true;
+            Future<Grant> waiter = waiting.acquireAsync(key, EXTENDED);
+            node.withheld.take();
+            await("both connections", () -> node.hellos.get() == 2);
+            node.features = Welcome.LOSSLESS;
+            node.cut();
+            assertFails(UpgradeNeededException.class, waiter);
+        }
+    }
+
+    private static Call<Grant> acquire(Core core, String key) {
+        return new Acquire(core, key, LockOptions.specOf(DEFAULTS).forAcquire());
+    }
+
+    /** Advances the clock of the timeouts, at a moment when no reply is due, and then has the pool tick. */
+    private static void skip(Core core, long time) {
+        await("a quiet moment", () -> CompletableFuture.supplyAsync(() -> {
+            boolean quiet = core.pool.connections.stream().allMatch(each -> each.isOpen() && each.pendingCount() == 0);
+            if (quiet) {
+                core.loop.paused -= time;
+                core.pool.poll();
+            }
+            return quiet;
+        }, core.loop::execute).join());
+    }
+
+    private static int warnings(Logs logs, Core core) {
+        awaitLog(core);
+        return logs.text().split(WARNING, -1).length - 1;
+    }
+}
