@@ -16,6 +16,7 @@ func followSpring(t *testing.T, r *reader) {
 	for sample, file := range map[string]string{
 		r.block("class OrderService"): tests + "OrderService.java",
 		r.block("CurrentLock"):        tests + "TransactionTest.java",
+		r.block("@Retryable"):         tests + "TransactionTest.java",
 		r.block("acquireAll"):         tests + "Transfers.java",
 		r.block("@SpringBootTest"):    "example/src/test/java/example/ReportJobTest.java",
 

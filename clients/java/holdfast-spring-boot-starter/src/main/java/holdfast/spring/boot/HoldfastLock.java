@@ -18,10 +18,8 @@ import java.lang.annotation.Target;
  *
  * <p>A busy key throws {@link holdfast.NotAcquiredException}, and an outage {@link holdfast.NoActiveException}. An interrupted wait
  * throws {@code InterruptedException} if the method declares it, or else {@code NotAcquiredException} with the interrupt status set.
- * A loss throws {@link holdfast.LockLostException} after the method. Once the loss is known, each commit on the method's thread throws
- * it too, and rolls back, if the transaction manager is a bean or belongs to a {@code TransactionTemplate} bean.
- * Only fencing stops a commit that has begun before. The method's own
- * exception takes precedence, unless Spring would commit in spite of it; it can be one of Holdfast's if the method takes another lock.
+ * A loss throws {@link RolledBackCallException} if the call has committed nothing, and otherwise {@link UnprotectedCallException};
+ * see the section on lost locks below.
  * A failed release is only logged. A refusal, as for a limit or the auth token, throws {@link holdfast.ServerException} before the method.
  *
  * <p>Each attribute may have property placeholders. Durations are Spring Boot's, such as {@code 500ms} or {@code 5s}, and in
@@ -44,6 +42,20 @@ import java.lang.annotation.Target;
  *   <li>a web application with JPA leaves {@code spring.jpa.open-in-view} unset. If that is {@code true}, or you have an open-in-view
  *       filter of your own, a request must not read an entity before it calls a locked method that changes it.
  * </ul>
+ *
+ * <h2>Lost locks</h2>
+ *
+ * <p>Once a loss is known, each commit on the method's thread throws and rolls back, if the transaction manager is a bean or belongs to
+ * a {@code TransactionTemplate} bean. Only fencing stops a commit that has begun before.
+ *
+ * <p>The call throws {@link RolledBackCallException} if such a transaction was rolled back after the loss, and none has committed during
+ * the call. Read-only transactions do not count. A call that would reenter a lost lock throws it too, without running.
+ * Every other loss throws {@link UnprotectedCallException}: after a commit, in a method without a transaction, and in one that has
+ * joined its caller's, which is still open. If either exception leaves an enclosing locked method, it is replaced where necessary, so
+ * that it holds for that whole call. A caller without the annotation gets no such help, so retry only the locked call itself.
+ *
+ * <p>The method's own exception takes precedence, unless Spring would commit in spite of it. It can be one of Holdfast's, such as
+ * {@link holdfast.LockLostException}, if the method takes another lock with the client.
  *
  * <h2>Transactions</h2>
  *
@@ -87,6 +99,9 @@ public @interface HoldfastLock {
     /** How long the key stays held after a crash. The default is the server's. */
     String lease() default "";
 
-    /** The longest hold, by default 24 hours. <b>It frees the key without stopping the method.</b> */
+    /**
+     * The longest hold. There is no limit by default, so a method that hangs keeps its key. At the limit the lock counts as lost, and the
+     * key is freed when the method returns or the lease ends. <b>It does not stop the method.</b>
+     */
     String maxHold() default "";
 }

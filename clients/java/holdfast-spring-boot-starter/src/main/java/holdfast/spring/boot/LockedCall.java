@@ -21,33 +21,36 @@ record LockedCall(LockedMethod method, FencedLock lock, MethodInvocation call) {
             method.checkCallersTransaction(call);
         }
         acquire();
+        CallRecord record = new CallRecord(lock, CurrentLock.innermost());
         Throwable failure = null;
         try {
-            Object result = proceed();
+            Object result = proceed(record);
             if (result instanceof Future<?> future) {
                 failure = await(future);
             }
             return result;
         } catch (Throwable thrown) {
-            failure = thrown;
-            throw thrown;
+            failure = record.restate(thrown);
+            throw failure;
         } finally {
-            release(failure);
+            release(record, failure);
         }
     }
 
-    private @Nullable Object proceed() throws Throwable {
-        CurrentLock.enter(lock);
+    private @Nullable Object proceed(CallRecord record) throws Throwable {
+        CurrentLock.setInnermost(record);
         try {
             return LockedMethod.HAS_TRANSACTIONS ? Transactions.proceed(call, lock.getHoldCount() > 1) : call.proceed();
         } finally {
-            CurrentLock.exit();
+            CurrentLock.setInnermost(record.outer);
         }
     }
 
     private void acquire() throws InterruptedException {
         try {
             lock.lockWithin(method.maxWait);
+        } catch (LockLostException loss) { // of a lock that it would reenter
+            throw new RolledBackCallException(loss);
         } catch (InterruptedException e) {
             if (ReflectionUtils.declaresException(call.getMethod(), InterruptedException.class)) {
                 throw e;
@@ -79,12 +82,12 @@ record LockedCall(LockedMethod method, FencedLock lock, MethodInvocation call) {
         }
     }
 
-    private void release(@Nullable Throwable failure) {
+    private void release(CallRecord record, @Nullable Throwable failure) {
         try {
             lock.unlock();
         } catch (LockLostException loss) {
             if (failure == null) {
-                throw loss;
+                throw record.report(loss);
             }
             failure.addSuppressed(loss);
         } catch (HoldfastException e) {

@@ -6,6 +6,7 @@ import static org.springframework.transaction.TransactionDefinition.PROPAGATION_
 import static org.springframework.transaction.support.TransactionSynchronizationManager.isActualTransactionActive;
 import static org.springframework.transaction.support.TransactionSynchronizationManager.isSynchronizationActive;
 
+import holdfast.LockLostException;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -139,12 +140,36 @@ record Transactions(AbstractPlatformTransactionManager manager) implements Trans
     @Override
     public void beforeCommit(TransactionExecution execution) {
         begun().replaceAll(each -> each.endedIf(each.execution.equals(execution)));
-        CurrentLock.throwIfAnyIsLost(); // the manager then rolls back
+        CallRecord call = CurrentLock.innermost();
+        if (call == null) {
+            return;
+        }
+        LockLostException loss = call.findLoss();
+        if (loss != null) {
+            recordRollback(execution);
+            throw call.report(loss); // the manager then rolls back
+        }
+        if (canWrite(execution)) {
+            call.onCommit();
+        }
     }
 
     @Override
     public void beforeRollback(TransactionExecution execution) {
         begun().replaceAll(each -> each.endedIf(each.execution.equals(execution)));
+        recordRollback(execution);
+    }
+
+    private static void recordRollback(TransactionExecution execution) {
+        CallRecord call = CurrentLock.innermost();
+        if (call != null && canWrite(execution)) {
+            call.onRollback();
+        }
+    }
+
+    /** A savepoint decides nothing, and a read-only transaction has nothing to commit or undo. */
+    private static boolean canWrite(TransactionExecution execution) {
+        return execution.isNewTransaction() && !execution.isReadOnly();
     }
 
     @Override

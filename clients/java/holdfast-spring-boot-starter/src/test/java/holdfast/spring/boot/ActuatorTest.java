@@ -12,6 +12,7 @@ import static org.springframework.boot.health.contributor.Status.UP;
 
 import holdfast.Event;
 import holdfast.Grant;
+import holdfast.ConnectionStatus.State;
 import holdfast.Holdfast;
 import holdfast.LockOptions;
 import holdfast.NoActiveException;
@@ -99,9 +100,11 @@ class ActuatorTest extends ApplicationTestBase {
     @Test
     void healthDependsOnTheActiveNodeAndNotOnConnections() throws Exception {
         try (Relay dead = new Relay(server); Relay relay = new Relay(server)) {
-            dead.down();
             try (Holdfast client = server.builder().addresses(dead.address(), relay.address()).build()) {
                 HealthCheck check = new HealthCheck(client);
+                await("both connections", () -> client.status().connections().stream().allMatch(each -> each.state() == State.CONNECTED));
+                dead.down();
+                await("the disconnection", () -> client.status().connections().getFirst().state() == State.DISCONNECTED);
                 client.acquire("health");
                 Health health = check.health();
                 assertEquals(List.of(UP, "n0", 1), List.of(health.getStatus(), health.getDetails().get("active"), health.getDetails().get("held")));

@@ -11,7 +11,6 @@ import static org.junit.jupiter.api.Assertions.fail;
 
 import holdfast.Grant;
 import holdfast.Holdfast;
-import holdfast.LockLostException;
 import holdfast.LockOptions;
 import holdfast.NoActiveException;
 import holdfast.NotAcquiredException;
@@ -212,10 +211,10 @@ class LockAnnotationTest extends ApplicationTestBase {
 
     @Test
     void lossIsThrownAfterTheMethodAndInterruptsNothing() throws Exception {
-        assertThrows(LockLostException.class, () -> orders.run(id, () -> {
+        assertThrows(UnprotectedCallException.class, () -> orders.run(id, () -> {
             lose();
             assertFalse(Thread.interrupted());
-            assertThrows(LockLostException.class, () -> orders.run(id, () -> fail("it has reentered")));
+            assertThrows(RolledBackCallException.class, () -> orders.run(id, () -> fail("it has reentered")));
             return null;
         }));
         assertTrue(orders.run(id, this::isHeld));
@@ -235,8 +234,8 @@ class LockAnnotationTest extends ApplicationTestBase {
     }
 
     @Test
-    void maxHoldFreesTheKeyWhileTheMethodRuns() {
-        assertThrows(LockLostException.class, () -> orders.limited(id, () -> await("a free key", () -> !isHeld())));
+    void keyIsFreedWithItsLeaseIfTheMethodOutlastsItsMaxHold() {
+        assertThrows(UnprotectedCallException.class, () -> orders.limited(id, () -> await("a free key", () -> !isHeld())));
     }
 
     @Test
@@ -279,7 +278,8 @@ class LockAnnotationTest extends ApplicationTestBase {
             lose();
             return fails ? CompletableFuture.failedFuture(new IOException()) : CompletableFuture.completedFuture("done");
         });
-        assertEquals(fails ? IOException.class : LockLostException.class, assertThrows(ExecutionException.class, result::get).getCause().getClass());
+        Throwable error = assertThrows(ExecutionException.class, result::get).getCause();
+        assertEquals(fails ? IOException.class : UnprotectedCallException.class, error.getClass());
     }
 
     private boolean isHeld() throws InterruptedException {

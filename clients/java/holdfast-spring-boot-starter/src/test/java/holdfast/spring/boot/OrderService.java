@@ -12,7 +12,7 @@ class OrderService {
         this.db = db;
     }
 
-    @HoldfastLock(key = "orders/#{#id}", maxWait = "5s")
+    @HoldfastLock(key = "orders/#{#id}", maxWait = "5s", maxHold = "1m")
     @Transactional(rollbackFor = Exception.class)
     public void addItem(long id) {
         int items = db.queryForObject("SELECT items FROM orders WHERE id = ?", Integer.class, id);

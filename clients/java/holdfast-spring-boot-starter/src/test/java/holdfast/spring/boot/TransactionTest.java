@@ -2,14 +2,17 @@ package holdfast.spring.boot;
 
 import static holdfast.testing.Cluster.await;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import holdfast.Grant;
 import holdfast.Holdfast;
+import holdfast.HoldfastException;
 import holdfast.LockLostException;
 import holdfast.NoActiveException;
 import holdfast.NotAcquiredException;
 import holdfast.testing.Cluster;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -21,6 +24,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicIntegerArray;
 import javax.sql.DataSource;
 import org.junit.jupiter.api.AfterEach;
@@ -35,10 +39,15 @@ import org.springframework.context.annotation.Import;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.resilience.annotation.EnableResilientMethods;
+import org.springframework.resilience.annotation.Retryable;
 import org.springframework.transaction.TransactionExecution;
 import org.springframework.transaction.TransactionExecutionListener;
 import org.springframework.transaction.annotation.EnableTransactionManagement;
+import org.springframework.transaction.annotation.Propagation;
 import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.transaction.support.TransactionTemplate;
 
 /** Locks and transactions, on the PostgreSQL whose JDBC URL is in the property test.postgres. TestJavaClient starts one. */
@@ -60,6 +69,26 @@ class TransactionTest extends ApplicationTestBase {
             work.run();
         }
 
+        @HoldfastLock(key = "separate")
+        @Transactional(propagation = Propagation.REQUIRES_NEW)
+        public void separate(Runnable work) {
+            work.run();
+        }
+
+        @Retryable(includes = {NotAcquiredException.class, RolledBackCallException.class})
+        @HoldfastLock(key = "orders/#{#id}")
+        @Transactional
+        public void retried(long id, Runnable work) {
+            work.run();
+        }
+
+        @Retryable(includes = HoldfastException.class, delay = 0)
+        @HoldfastLock(key = "orders/#{#id}")
+        @Transactional
+        public void retriedForEveryClientError(long id, Runnable work) {
+            work.run();
+        }
+
         @HoldfastLock(key = "outer")
         public void lockedWithoutTransaction(Callable<?> work) throws Exception {
             work.call();
@@ -77,7 +106,7 @@ class TransactionTest extends ApplicationTestBase {
             moveItem(pause);
         }
 
-        @HoldfastLock(key = "orders/#{#id}")
+        @HoldfastLock(key = "orders/#{#id}", maxHold = "1m")
         @Transactional(rollbackFor = Exception.class)
         public void clear(long id) {
             long token = CurrentLock.grant().token();
@@ -98,6 +127,9 @@ class TransactionTest extends ApplicationTestBase {
 
     @EnableTransactionManagement(order = 0)
     static class ShopWithAnOrder extends Shop {}
+
+    @EnableResilientMethods
+    static class RetryingShop extends Shop {}
 
     static class OwnManager extends Shop {
         @Bean
@@ -234,11 +266,11 @@ class TransactionTest extends ApplicationTestBase {
         try (var application = start(source)) {
             Steps steps = application.getBean(Steps.class);
             OrderService orders = application.getBean(OrderService.class);
-            assertThrows(LockLostException.class, () -> steps.locked(0, () -> {
+            assertThrows(RolledBackCallException.class, () -> steps.locked(0, () -> {
                 orders.addItem(0);
                 lose();
             }));
-            assertThrows(LockLostException.class, () -> steps.lockedWithoutTransaction(() -> {
+            assertThrows(RolledBackCallException.class, () -> steps.lockedWithoutTransaction(() -> {
                 steps.moveItemWithTheDefaultRule(() -> {
                     lose();
                     throw new InterruptedException();
@@ -247,11 +279,11 @@ class TransactionTest extends ApplicationTestBase {
             }));
             assertEquals(List.of(0, 0), items());
 
-            assertThrows(LockLostException.class, () -> steps.lockedWithoutTransaction(() -> {
+            assertThrows(UnprotectedCallException.class, () -> steps.lockedWithoutTransaction(() -> {
                 orders.addItem(1);
                 lose();
-                assertThrows(LockLostException.class, () -> orders.addItem(0)); // under a lock of its own, which is held
-                assertThrows(LockLostException.class, () -> application.getBean(TransactionTemplate.class)
+                assertThrows(RolledBackCallException.class, () -> orders.addItem(0)); // under a lock of its own, which is held
+                assertThrows(UnprotectedCallException.class, () -> application.getBean(TransactionTemplate.class)
                         .execute(status -> application.getBean(JdbcTemplate.class).update("UPDATE orders SET items = 9")));
                 return null;
             }));
@@ -261,11 +293,84 @@ class TransactionTest extends ApplicationTestBase {
     }
 
     @Test
+    void retryRuleRepeatsOnlyACallThatWasRolledBack() {
+        try (var application = start(RetryingShop.class)) {
+            Steps steps = application.getBean(Steps.class);
+            AtomicInteger runs = new AtomicInteger();
+            steps.retried(0, () -> {
+                add(application, 0);
+                if (runs.incrementAndGet() == 1) {
+                    lose();
+                }
+            });
+            assertEquals(2, runs.get());
+            Runnable losesAfterItsCommit = () -> {
+                add(application, 1);
+                TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+                    @Override
+                    public void afterCommit() {
+                        lose();
+                    }
+                });
+            };
+            var error = assertThrows(UnprotectedCallException.class, () -> steps.retried(1, losesAfterItsCommit));
+            assertEquals("orders/1", error.loss().key());
+            assertThrows(UnprotectedCallException.class, () -> steps.retriedForEveryClientError(1, losesAfterItsCommit));
+            assertEquals(List.of(1, 2), items());
+        }
+    }
+
+    @Test
+    void exceptionHoldsForTheWholeCall() {
+        try (var application = start(Shop.class)) {
+            Steps steps = application.getBean(Steps.class);
+            Runnable addsAndLoses = () -> {
+                add(application, 0);
+                lose();
+            };
+            // The inner call joins its caller's transaction, which is rolled back later.
+            assertThrows(RolledBackCallException.class, () -> steps.locked(0, () -> {
+                throw assertThrows(UnprotectedCallException.class, () -> steps.locked(0, addsAndLoses));
+            }));
+            assertThrows(RolledBackCallException.class, () -> steps.locked(0, () -> {
+                addsAndLoses.run();
+                CurrentLock.grant().extend(Duration.ofMinutes(1)); // throws LockLostException
+            }));
+            TransactionTemplate callers = new TransactionTemplate(application.getBean(TransactionTemplate.class).getTransactionManager());
+            assertThrows(RolledBackCallException.class, () -> callers.executeWithoutResult(status -> steps.separate(addsAndLoses)));
+            callers.setReadOnly(true);
+            assertThrows(RolledBackCallException.class, () -> steps.lockedWithoutTransaction(() -> {
+                callers.executeWithoutResult(status -> { });
+                steps.locked(0, addsAndLoses);
+                return null;
+            }));
+            assertEquals(List.of(0, 0), items());
+
+            // In each of these, a part has committed.
+            assertThrows(UnprotectedCallException.class, () -> steps.locked(0, () -> {
+                steps.separate(() -> add(application, 1));
+                addsAndLoses.run();
+            }));
+            var error = assertThrows(UnprotectedCallException.class, () -> steps.lockedWithoutTransaction(() -> {
+                steps.locked(1, () -> add(application, 1));
+                throw assertThrows(RolledBackCallException.class, () -> steps.locked(0, addsAndLoses));
+            }));
+            assertNull(error.getCause());
+            assertThrows(UnprotectedCallException.class, () -> steps.lockedWithoutTransaction(Executors.callable(addsAndLoses)));
+            assertEquals(List.of(1, 2), items());
+        }
+    }
+
+    @Test
     void applicationKeepsItsOwnListener() {
         try (var application = start(OwnListener.class)) {
             application.getBean(OrderService.class).addItem(0);
             assertEquals(1, application.getBean(Commits.class).count);
         }
+    }
+
+    private static void add(ConfigurableApplicationContext application, long id) {
+        application.getBean(JdbcTemplate.class).update("UPDATE orders SET items = items + 1 WHERE id = ?", id);
     }
 
     private static void lose() {

@@ -18,7 +18,7 @@ class Transfers {
     }
 
     public void transfer(long from, long to, int amount) throws InterruptedException {
-        LockOptions options = LockOptions.defaults().maxWait(Duration.ofSeconds(5));
+        LockOptions options = LockOptions.defaults().maxWait(Duration.ofSeconds(5)).maxHold(Duration.ofMinutes(1));
         try (Grants grants = holdfast.acquireAll(List.of("accounts/" + from, "accounts/" + to), options)) {
             accounts.move(from, to, amount); // another bean's @Transactional method, so it commits before the release
         }
