@@ -13,7 +13,7 @@ import (
 )
 
 func TestWhichLocksAreExtended(t *testing.T) {
-	const lease = 30 * time.Second // also the default
+	const lease = 30 * time.Second  // also the default
 	const observed = 25 * time.Hour // without a maximum hold
 	type form = func(h *harness, work func(context.Context, *Lock) error, opts ...AcquireOption)
 	plain := func(acquire func(h *harness, opts ...AcquireOption) (*Lock, error)) form {

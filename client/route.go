@@ -11,6 +11,7 @@ import (
 type noActiveError struct {
 	tried         string
 	hasNodeReason bool  // tried quotes why a node does not serve
+	hasNoPeers    bool  // tried quotes the refusal of a standalone node
 	tokenRefused  bool  // a node refused the auth token, and none accepted it
 	refusal       error // may be nil
 }
@@ -23,8 +24,11 @@ func (e *noActiveError) Error() string {
 }
 
 func (e *noActiveError) Is(target error) bool {
-	if target == outage.ErrNodeReason {
-		return e.hasNodeReason
+	switch target {
+	case outage.ErrNodeReason:
+		return e.hasNodeReason || e.hasNoPeers
+	case outage.ErrNoPeers:
+		return e.hasNoPeers
 	}
 	return target == ErrNoActive
 }

@@ -1,10 +1,9 @@
 package client
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 
+	"holdfast/internal/clientside/outage"
 	"holdfast/wire"
 )
 
@@ -12,11 +11,10 @@ import (
 // node without peers only if all of them lead to that process. An address that has not responded may
 // lead to another one.
 
-var errNoPeers = errors.New("has no peers")
-
 // checkStandalone records where n's address has led, and returns an error if its node must not be used.
 func (n *conn) checkStandalone() error {
-	c, addr, instance := n.c, n.endpoint.addr, n.welcome.instance
+	c := n.c
+	addr, instance := n.endpoint.addr, n.welcome.instance
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	changed := slices.Contains(c.cfg.addrs, addr) && c.listedInstances[addr] != instance
@@ -32,7 +30,7 @@ func (n *conn) checkStandalone() error {
 		if e.addr == addr || (instance != "" && c.listedInstances[e.addr] == instance) {
 			continue
 		}
-		err = fmt.Errorf("node %s %w, and the listed address %s is not known to lead to it: set HOLDFAST_PEERS on the nodes, or list only one address", n.welcome.node, errNoPeers, e.addr)
+		err = outage.NoPeers(n.welcome.node, e.addr)
 		if changed && e.conn == nil { // the node may have restarted
 			e.dialNow()
 		}

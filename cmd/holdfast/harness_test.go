@@ -74,6 +74,14 @@ func startServers(t *testing.T, c *harness.Cluster) (nodes []*testServer) {
 	return nodes
 }
 
+// startClusterMember starts a node that a client may use although it lists other addresses too.
+func startClusterMember(t *testing.T) *testServer {
+	t.Helper()
+	s := startServers(t, harness.NewCluster(t, 2))[0]
+	harness.Poll(t, "an active node", func() bool { return strings.HasPrefix(s.runCLI("status").stdout, "Healthy") })
+	return s
+}
+
 func newTestServer(t *testing.T, s *harness.Server) *testServer {
 	return &testServer{t: t, nativeAddr: s.NativeAddr, httpAddr: s.HTTPAddr, process: s.Process}
 }

@@ -2,7 +2,18 @@
 // adding to that package's API.
 package outage
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 // ErrNodeReason is a target for errors.Is. It matches an error that quotes why a node does not serve.
 var ErrNodeReason = errors.New("a node has said why it does not serve")
+
+// ErrNoPeers is a target for errors.Is. It matches an error that quotes one of NoPeers.
+var ErrNoPeers = errors.New("has no peers")
+
+// NoPeers returns why a client with several addresses refuses a standalone node.
+func NoPeers(node, otherAddr string) error {
+	return fmt.Errorf("node %s %w, and the listed address %s is not known to lead to it: set HOLDFAST_PEERS on the nodes, or list only one address", node, ErrNoPeers, otherAddr)
+}

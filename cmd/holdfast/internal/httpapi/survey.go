@@ -20,7 +20,11 @@ type Survey struct {
 	Best     *NodeView // the active node's view or, without one, the most up-to-date node's
 	Failures []error   // errors of the addresses that were tried first or are unusable, except for nodes known to be down
 
+	// Separate has the nodes at the configured addresses if they are several, and one of them has no peers.
+	Separate []*NodeView
+
 	views           []*NodeView
+	configured      []*NodeView       // one for each process at a configured address; names need not be unique
 	certificateErrs map[url.URL]error // why the certificate at an address was refused
 	timeout         time.Duration     // of each round of requests
 	active          *NodeView         // the first active node that responded
@@ -87,6 +91,9 @@ func (c *Client) SurveyWithin(ctx context.Context, timeout time.Duration) (*Surv
 			noActive.Errs = append(noActive.Errs, failed[base])
 		}
 		return nil, noActive
+	}
+	if len(s.configured) > 1 && slices.ContainsFunc(s.configured, (*NodeView).HasNoPeers) {
+		s.Separate = s.configured
 	}
 	s.fetchForwardedViews(ctx, c, s.views[0])
 	for base, err := range s.fetchViews(ctx, c, s.untriedAddresses(failed)) {
@@ -178,8 +185,13 @@ func (s *Survey) fetchViews(ctx context.Context, c *Client, bases []url.URL) map
 		}
 		if errs[i] != nil {
 			failed[base] = errs[i]
-		} else if s.ViewOf(found[i].Name) == nil {
+			continue
+		}
+		if s.ViewOf(found[i].Name) == nil {
 			s.views = append(s.views, found[i])
+		}
+		if c.isConfigured(base) && !slices.ContainsFunc(s.configured, found[i].isSameProcess) {
+			s.configured = append(s.configured, found[i])
 		}
 	}
 	return failed
@@ -249,6 +261,14 @@ func (v *NodeView) isMoreAuthoritativeThan(other *NodeView) bool {
 	}
 	a, b := v.Self(), other.Self()
 	return a.Epoch > b.Epoch || (a.Epoch == b.Epoch && a.Seq > b.Seq)
+}
+
+// HasNoPeers reports whether the node is the only one that it knows.
+func (v *NodeView) HasNoPeers() bool { return len(v.View.Nodes) == 1 }
+
+// isSameProcess tells nodes of one name apart by their epochs, which follow the clock.
+func (v *NodeView) isSameProcess(other *NodeView) bool {
+	return v.Name == other.Name && v.Self().Epoch == other.Self().Epoch
 }
 
 // Self returns what the node reports about itself.

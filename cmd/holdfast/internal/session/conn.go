@@ -49,6 +49,7 @@ type Welcome struct {
 	MaxKeyBytes  int
 	DefaultLease time.Duration
 	MaxLease     time.Duration
+	Standalone   bool // the node has no peers
 }
 
 // Conn is an open connection. Only Close and Interrupt are safe for concurrent use.
@@ -146,6 +147,7 @@ func (c *Conn) exchangeHello(cfg Config, secure bool) error {
 		Role: r.Role, Node: string(r.Node), Active: string(r.Addr), ActiveNode: string(r.ActiveNode),
 		Software: string(r.Software), MaxKeyBytes: int(r.MaxKey), HTTP: strings.Fields(string(r.HTTP)),
 		DefaultLease: millisToDuration(r.DefaultLeaseMS), MaxLease: millisToDuration(r.MaxLeaseMS),
+		Standalone: r.Role == wire.RoleActive && len(r.Cluster) == 0,
 	}
 	return nil
 }
