@@ -31,7 +31,7 @@ def deposit(request: HttpRequest, account_id: int) -> HttpResponse:
         if not lock.held:  # a loss cannot stop a thread
             transaction.set_rollback(True)
 
-    result = locks.try_with_lock(f"accounts/{account_id}", add_one, wait=10)
+    result = locks.try_with_lock(f"accounts/{account_id}", add_one, wait=10, max_hold=60)
     return HttpResponse(status=STATUS[result.outcome])
 
 

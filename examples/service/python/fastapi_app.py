@@ -19,5 +19,5 @@ async def deposit(account_id: int) -> Response:
             await db.execute("UPDATE account SET balance = ? WHERE id = ?", [balance + 1, account_id])
             await db.commit()  # before the release
 
-    result = await locks.try_with_lock(f"accounts/{account_id}", add_one, wait=10)
+    result = await locks.try_with_lock(f"accounts/{account_id}", add_one, wait=10, max_hold=60)
     return Response(status_code=STATUS[result.outcome])

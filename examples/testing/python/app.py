@@ -13,4 +13,4 @@ def report(write: Callable[[], object]) -> object:
 
 
 def sync() -> str:
-    return client.try_with_lock("jobs/sync", lambda lock: print("syncing", lock.token), hold_at_least=240).outcome
+    return client.try_with_lock("jobs/sync", lambda lock: print("syncing", lock.token), hold_at_least=240, max_hold=3600).outcome
