@@ -80,8 +80,10 @@ class ListTest extends ServerTestBase {
     void addressesOfOneNodeOutlastItsRestart() throws Exception {
         try (Relay relay = new Relay(server); Holdfast listed = Holdfast.builder().addresses(server.address(0), relay.address()).build()) {
             listed.tryAcquire(key).orElseThrow().close();
+            relay.down(); // it stops for good if it cannot connect to the node
             server.killAll();
             server.restartAll();
+            relay.up();
             assertTrue(listed.tryAcquire(key, DEFAULTS.maxWait(Duration.ofSeconds(30))).isPresent());
         }
     }
