@@ -142,6 +142,10 @@ func TestPythonSamples(t *testing.T) {
 	r.writeFile("test_sample.py", r.block("pytest"))
 	r.start(cd + "PYTHONPYCACHEPREFIX= " + python + " -Bm pytest -p pytest_holdfast -p no:cacheprovider " + shellQuote(r.dir)).expect("1 passed").expectExit(0)
 
+	// The first batch loses the lock, so the second must not run.
+	const batches = "batches = [client.close, lambda: exit(3)]\ndef export(batch, token):\n    print('exporting')\n    batch()\n"
+	r.start(withClient(batches + r.block("orders/export"))).expect("^exporting").expectExit(1)
+
 	checkOutlastsLease(r, program(newReader(t, readme).block("holdfast.Client.from_env")))
 	indented := strings.ReplaceAll("\n"+r.block("AsyncClient"), "\n", "\n    ")
 	runUnderFaults(r, []sample{
