@@ -58,6 +58,11 @@ var outages = map[string]func(h *harness) (end func()){
 		h.nodes[0].Demote("", "")
 		return func() { h.nodes[0].SetRole(wire.RoleActive, "", "") }
 	},
+	"unavailable": func(h *harness) func() {
+		h.replyToAll(wire.OpAcquire, errorReply(wire.CodeUnavailable))
+		h.nodes[0].CutAll()
+		return func() { h.nodes[0].SetHook(nil) }
+	},
 	"crash loop": func(h *harness) func() {
 		h.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
 			if r.Op == wire.OpAcquire {
@@ -182,5 +187,19 @@ func TestLeadLogsEachOutageOnce(t *testing.T) {
 		}
 		end()
 		time.Sleep(time.Minute)
+	})
+}
+
+func TestFollowLogsAnOutage(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		log := h.captureDefaultLog()
+		outages["down"](h)
+		h.dial()
+		ctx, cancel := context.WithTimeout(h.Context(), time.Minute)
+		defer cancel()
+		for _, err := range h.client.Follow(ctx, "boss") {
+			h.checkErr(err, ErrNoActive, context.DeadlineExceeded)
+		}
+		log.check("still waiting", 1)
 	})
 }
