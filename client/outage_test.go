@@ -203,3 +203,20 @@ func TestFollowLogsAnOutage(t *testing.T) {
 		log.check("still waiting", 1)
 	})
 }
+
+// Each crash is followed by a welcome, which must not count as the end of the outage.
+func TestCrashLoopIsLoggedOnceForAllCalls(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		log := h.captureDefaultLog()
+		h.dial()
+		end := outages["crash loop"](h)
+		var waiters sync.WaitGroup
+		for _, key := range []string{"a", "b", "c"} {
+			waiters.Go(func() { h.checkErr(h.client.Do(h.Context(), key, workFor(0))) })
+			time.Sleep(time.Minute)
+		}
+		log.check("still waiting", 1)
+		end()
+		waiters.Wait()
+	})
+}

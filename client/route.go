@@ -122,6 +122,9 @@ func (c *Client) isOverdueLocked(t *retry, now instant, connected bool) bool {
 	return allFailed && c.failoverTimeLeftLocked(t, now) == 0
 }
 
+// outageRecovery is how long a node must stay active to end an outage, so that a crash loop is logged once.
+const outageRecovery = time.Second
+
 // logOutage logs, once per outage, that t goes on where other calls fail. It would otherwise look like a
 // wait for a key that is taken. Releases and extensions report their own failures.
 func (c *Client) logOutage(t *retry) {
