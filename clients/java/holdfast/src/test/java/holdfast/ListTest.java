@@ -76,6 +76,27 @@ class ListTest extends ServerTestBase {
         }
     }
 
+    /** As above, only the check itself can dial the first address. */
+    @Test
+    void eachNewInstanceHasTheOtherAddressesDialled() throws Exception {
+        try (ScriptedNode n1 = node("n1", ""); ScriptedNode n2 = node("n2", ""); ScriptedNode restarted = node("n3", "")) {
+            n2.withholdsWelcomes = true;
+            try (Holdfast listed = clientOf(n1, n2)) {
+                Core core = coreOf(listed);
+                await("the first refusal", () -> n1.ended.get() == 1);
+                n2.withheld.take().call();
+                await("the other refusals", () -> n1.ended.get() == 2 && n2.ended.get() == 1);
+                n1.forwardsTo = restarted;
+                n2.forwardsTo = restarted;
+                core.loop.execute(() -> {
+                    core.loop.paused -= Pool.REDIAL;
+                    core.pool.endpoints.getLast().hurry();
+                });
+                await("the dial of the first address", () -> n1.accepted.get() == 3);
+            }
+        }
+    }
+
     @Test
     void addressesOfOneNodeOutlastItsRestart() throws Exception {
         try (Relay relay = new Relay(server); Holdfast listed = Holdfast.builder().addresses(server.address(0), relay.address()).build()) {
@@ -86,6 +107,13 @@ class ListTest extends ServerTestBase {
             relay.up();
             assertTrue(listed.tryAcquire(key, DEFAULTS.maxWait(Duration.ofSeconds(30))).isPresent());
         }
+    }
+
+    /** Other tests reach it through a grant, which a refused client cannot get. */
+    private static Core coreOf(Holdfast client) throws ReflectiveOperationException {
+        var field = Holdfast.class.getDeclaredField("core");
+        field.setAccessible(true);
+        return (Core) field.get(client);
     }
 
     private static ScriptedNode node(String name, String cluster) throws IOException {
