@@ -96,7 +96,7 @@ func TestHintForAnotherIdentitysLock(t *testing.T) {
 	t.Parallel()
 	tokens := tempFileWith(t, "")
 	ann, bob := addToken(t, tokens, "ann"), addToken(t, tokens, "bob")
-	s := startServer(t, "HOLDFAST_TOKENS_FILE="+tokens, "HOLDFAST_OWNER_ONLY=true")
+	s := startServer(t, "HOLDFAST_TOKENS_FILE="+tokens)
 	token := s.mustRunCLI("acquire", "job", "--lease=30s", "--auth-token-file", ann)
 	for _, command := range []string{"release", "extend"} {
 		if o := s.runCLI(command, "job", token, "--auth-token-file", bob); !strings.Contains(o.stderr, "the same name") || strings.Contains(o.stderr, adviceScope) {

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/netip"
@@ -39,7 +40,7 @@ func withWatchedTokens(t *testing.T, test func(*watchedTokens), vars ...string) 
 	w.write("single", secretPrefix+"first")
 	w.write("tokens", tokenLine("ann"))
 	testenv.Set(t, append([]string{"HOLDFAST_NATIVE_ADDR=127.0.0.1:0", "HOLDFAST_HTTP_ADDR=127.0.0.1:0", "HOLDFAST_AUTH_TOKEN_FILE=single",
-		"HOLDFAST_TOKENS_FILE=tokens", "HOLDFAST_AUTO_RELOAD=true"}, vars...)...)
+		"HOLDFAST_TOKENS_FILE=tokens"}, vars...)...)
 	var err error
 	if w.Daemon, err = New(config.Load(config.Sources{}), logging.New(&w.logged, "text", "n1"), "test", Host{}); err != nil {
 		t.Fatal(err)
@@ -92,6 +93,28 @@ func TestChangedTokenFilesApply(t *testing.T) {
 		w.wantLogged(`"tokens reloaded"`, 2)
 		w.wantLogged(`"tokens revoked"`, 1)
 	})
+}
+
+// 'holdfast token' renames a new file over the old one, and Kubernetes swaps the link to a directory.
+// Neither needs to change the file's time.
+func TestReplacedTokensFileApplies(t *testing.T) {
+	withWatchedTokens(t, func(w *watchedTokens) {
+		must := func(errs ...error) {
+			if err := errors.Join(errs...); err != nil {
+				w.t.Fatal(err)
+			}
+		}
+		must(os.Mkdir("..1", 0o700), os.Mkdir("..2", 0o700))
+		w.write("new", tokenLine("bob"))
+		w.write("..1/tokens", tokenLine("ann")+tokenLine("bob"))
+		w.write("..2/tokens", tokenLine("ann"))
+		must(os.Rename("new", "tokens"))
+		w.wantAfter(10*time.Second, "bob", "first")
+		must(os.Symlink("..1", "..data"), os.Symlink("..data/tokens", "new"), os.Rename("new", "tokens"))
+		w.wantAfter(10*time.Second, "ann", "bob", "first")
+		must(os.Symlink("..2", "new"), os.Rename("new", "..data"), os.RemoveAll("..1"))
+		w.wantAfter(10*time.Second, "ann", "first")
+	}, "HOLDFAST_AUTO_RELOAD=false") // it has no effect
 }
 
 func TestLimitedTokenIsNotReloadedAsTheSingleOne(t *testing.T) {
@@ -248,27 +271,25 @@ func TestEmptyTokensFileRevokesItsLastToken(t *testing.T) {
 }
 
 func TestReplacedSingleTokenEndsAfterFiveMinutes(t *testing.T) {
-	for _, autoReload := range []string{"true", "false"} {
-		withWatchedTokens(t, func(w *watchedTokens) {
-			first, _ := w.auth.Identify([]byte(secretPrefix+"first"), netip.IPv6Loopback(), time.Now())
-			w.write("single", secretPrefix+"second")
-			w.Reload()
-			second, _ := w.auth.Identify([]byte(secretPrefix+"second"), netip.IPv6Loopback(), time.Now())
-			w.wantAfter(4*time.Minute, "ann", "second")
-			w.write("tokens", tokenLine("bob"))
-			w.Reload() // neither ends nor restarts the grace
-			if w.wantAfter(59*time.Second, "bob", "second"); first.Revoked() {
-				t.Error("revoked early")
-			}
-			if w.wantAfter(6*time.Second, "bob", "second"); !first.Revoked() || second.Revoked() {
-				t.Errorf("revoked: the old token %t, the new one %t", first.Revoked(), second.Revoked())
-			}
-			w.wantLogged(`"tokens revoked"`, 2)
-		}, "HOLDFAST_AUTO_RELOAD="+autoReload)
-	}
+	withWatchedTokens(t, func(w *watchedTokens) {
+		first, _ := w.auth.Identify([]byte(secretPrefix+"first"), netip.IPv6Loopback(), time.Now())
+		w.write("single", secretPrefix+"second")
+		w.Reload()
+		second, _ := w.auth.Identify([]byte(secretPrefix+"second"), netip.IPv6Loopback(), time.Now())
+		w.wantAfter(4*time.Minute, "ann", "second")
+		w.write("tokens", tokenLine("bob"))
+		w.Reload() // neither ends nor restarts the grace
+		if w.wantAfter(59*time.Second, "bob", "second"); first.Revoked() {
+			t.Error("revoked early")
+		}
+		if w.wantAfter(6*time.Second, "bob", "second"); !first.Revoked() || second.Revoked() {
+			t.Errorf("revoked: the old token %t, the new one %t", first.Revoked(), second.Revoked())
+		}
+		w.wantLogged(`"tokens revoked"`, 2)
+	})
 }
 
-func TestStartedDaemonEndsAGraceWithoutAutoReload(t *testing.T) {
+func TestStartedDaemonEndsAGraceWithoutATokenFile(t *testing.T) {
 	const secret = secretPrefix + "first"
 	testenv.Set(t, "HOLDFAST_NATIVE_ADDR=127.0.0.1:0", "HOLDFAST_HTTP_ADDR=127.0.0.1:0", "HOLDFAST_AUTH_TOKEN="+secret)
 	d, err := New(config.Load(config.Sources{}), logging.New(io.Discard, "text", "n1"), "test", Host{})

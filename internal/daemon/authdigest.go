@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/internal/auth"
 	"holdfast/internal/node"
 )
 
@@ -30,10 +31,10 @@ func (d *Daemon) accessRules() (rules []string) {
 		for _, t := range d.auth.Tokens() {
 			prefixes := slices.Compact(slices.Sorted(slices.Values(t.Prefixes)))
 			rules = append(rules, fmt.Sprintf("token %x %x %d %x", t.Name, t.Hash, uint8(t.Scope), prefixes))
+			if d.cfg.OwnerOnly == "true" && t.Name != auth.SharedTokenName { // it has no effect on other clients
+				rules = append(rules, "owner only")
+			}
 		}
-	}
-	if d.cfg.OwnerOnly == "true" {
-		rules = append(rules, "owner only")
 	}
 	for _, origin := range d.cfg.WebConfig().TrustedOrigins {
 		rules = append(rules, "origin "+strings.ToLower(origin))

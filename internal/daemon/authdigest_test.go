@@ -61,18 +61,21 @@ func TestAuthDigestCoversWhoMayConnect(t *testing.T) {
 	}
 	const single = "HOLDFAST_AUTH_TOKEN=the-single-token"
 	groups := [][][]string{
-		{nil, {"HOLDFAST_MAX_KEYS=5"}, {"HOLDFAST_ALLOWED_HOSTS=n1.example"}},
+		{nil, {"HOLDFAST_MAX_KEYS=5"}, {"HOLDFAST_OWNER_ONLY=false"}, {"HOLDFAST_ALLOWED_HOSTS=n1.example"}},
 		{tokens(""), tokens("# nobody\n")},
 		{{single}, {"HOLDFAST_AUTH_TOKEN_FILE=" + file("the-single-token\n")}},
 		{{"HOLDFAST_AUTH_TOKEN=another-single-token"}},
-		{tokens(ann)},
-		{append(tokens(ann), single)},
-		{append(tokens(ann), "HOLDFAST_OWNER_ONLY=true")},
+		{append(tokens(ann), "HOLDFAST_OWNER_ONLY=false")},
+		{append(tokens(ann), single, "HOLDFAST_OWNER_ONLY=false")},
+		{tokens(ann), append(tokens(ann), "HOLDFAST_OWNER_ONLY=true")},
 		{tokens(ann + bob), tokens(bob + "\n" + ann)},
 		{tokens(line("anne", "a", lock))},
 		{tokens(line("ann", "b", lock))},
 		{tokens(line("ann", "a", `"scopes":["lock","read"]`)), tokens(line("ann", "a", `"scopes":["read","lock"]`))},
-		{tokens(line("ann", "a", lock+`,"prefixes":["x","y"]`)), tokens(line("ann", "a", lock+`,"prefixes":["y","x","y"]`))},
+		{
+			append(tokens(line("ann", "a", lock+`,"prefixes":["x","y"]`)), "HOLDFAST_OWNER_ONLY=false"),
+			append(tokens(line("ann", "a", lock+`,"prefixes":["y","x","y"]`)), "HOLDFAST_OWNER_ONLY=false"),
+		},
 		{tokens(line("ann", "a", lock+`,"prefixes":["x y"]`))},
 		{{"HOLDFAST_MAX_LEASE=1h"}, {"HOLDFAST_MAX_LEASE=3600"}},
 		{{"HOLDFAST_TRUSTED_ORIGINS=https://a.example"}},

@@ -54,6 +54,27 @@ func TestAuthorization(t *testing.T) {
 	}
 }
 
+// A client that gets its own auth token keeps the locks that it took without one, or with the single token.
+func TestLockWithoutAnOwnerNeedsOnlyItsKeyAndToken(t *testing.T) {
+	cfg := node.Config{Name: "n1", Table: locks.DefaultConfig()}
+	cfg.Table.OwnerOnly = true
+	for _, identity := range []string{"", auth.SharedTokenName} {
+		for prefix, want := range map[string]locks.Code{"a/": locks.Released, "b/": locks.NotAllowed} {
+			n, err := node.New(cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var before, after recordingSink
+			n.Open(locks.Origin{Identity: identity}, &before).Do([]locks.Command{acquireCommand("a/k", 1, time.Hour)})
+			bob := auth.NewCaller("bob", auth.Rights{Scope: auth.Lock, Prefixes: []string{prefix}})
+			n.OpenFor(bob, locks.Origin{Identity: "bob"}, &after).Do([]locks.Command{{Op: locks.OpRelease, Key: []byte("a/k"), Token: before.lastGrantToken(t)}})
+			if got := after.replies[0].Code; got != want {
+				t.Errorf("the lock of %q, with the prefix %s: %v", identity, prefix, got)
+			}
+		}
+	}
+}
+
 // runAs runs op on a key that alice holds and waits for. It returns the reply's code and what was logged.
 func runAs(t *testing.T, caller *auth.Caller, op locks.Op, ownerOnly bool) (locks.Code, string) {
 	var log strings.Builder

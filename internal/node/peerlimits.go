@@ -13,9 +13,6 @@ func (c *Config) limitsText() []byte {
 	t := &c.Table
 	text := fmt.Appendf(nil, "default_lease=%v max_lease=%v reattach_grace=%v max_keys=%d max_key_bytes=%d max_waiters=%d max_waiters_per_key=%d",
 		t.DefaultLease, t.MaxLease, t.ReattachGrace, t.MaxKeys, t.MaxKeyBytes, t.MaxWaiters, t.MaxWaitersPerKey)
-	if t.OwnerOnly { // left out otherwise, to match releases without the setting
-		text = append(text, " owner_only=true"...)
-	}
 	text = append(text, c.MoreLimits...)
 	return text[:min(len(text), 256)] // the most that fits in a hello
 }

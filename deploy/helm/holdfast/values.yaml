@@ -68,7 +68,7 @@ storage:
 
 # More settings from docs/reference/configuration.md, as NAME: "value" or with --set-string. An empty value removes one.
 # Those that the chart sets are refused, except HOLDFAST_ADVERTISE_*, HOLDFAST_AUTO_RELOAD, and HOLDFAST_JOURNAL in
-# priority mode. An empty value turns automatic reload off: to return to the chart's default, set true.
+# priority mode. HOLDFAST_AUTO_RELOAD matters only to an image of 0.3.0.
 env: {}
 
 # For the Prometheus Operator.

@@ -119,3 +119,15 @@ func TestClusterConfig(t *testing.T) {
 		t.Errorf("%+v", m)
 	}
 }
+
+// Peers compare the setting only where it has an effect.
+func TestOwnerOnlyIsComparedWithATokensFile(t *testing.T) {
+	file := "HOLDFAST_TOKENS_FILE=" + writeTempFile(t, "")
+	for vars, want := range map[string]string{
+		"HOLDFAST_AUTH_TOKEN=the-single-token": "", file: " owner_only=true", file + "\nHOLDFAST_OWNER_ONLY=false": "",
+	} {
+		if s := loadEnv(t, strings.Split(vars, "\n")...); len(s.Problems) > 0 || s.NodeConfig().MoreLimits != want {
+			t.Errorf("%s: %q, problems %q", vars, s.NodeConfig().MoreLimits, s.Problems)
+		}
+	}
+}

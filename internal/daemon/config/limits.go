@@ -121,10 +121,13 @@ func (s *Settings) deriveLimits() {
 	slices.Sort(s.Lowered)
 }
 
-// explicitLimits formats, for comparison with peers, the table limits that earlier releases lack.
+// explicitLimits formats, for comparison with peers, the table settings that earlier releases lack.
 // Those releases compare the whole text, so a limit at its default is omitted. The default follows
 // max_keys, which is compared.
 func (s *Settings) explicitLimits() (text string) {
+	if s.OwnerOnly == "true" && s.TokensFile != "" { // without that file it has no effect
+		text += " owner_only=true"
+	}
 	if s.IsSet("HOLDFAST_MAX_HOLDERS") {
 		text += fmt.Sprintf(" max_holders=%d", s.MaxHolders)
 	}

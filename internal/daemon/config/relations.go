@@ -31,10 +31,7 @@ func (s *Settings) checkRelations() {
 	s.checkShellSyntax()
 	s.checkTokens()
 	s.checkAnonymous()
-	if s.AutoReload == "true" && s.TokensFile == "" && s.lookup("HOLDFAST_AUTH_TOKEN").file == "" {
-		s.addWarning("HOLDFAST_AUTO_RELOAD", "has no effect without HOLDFAST_AUTH_TOKEN_FILE or HOLDFAST_TOKENS_FILE")
-	}
-	if s.Valid("HOLDFAST_OWNER_ONLY", "HOLDFAST_TOKENS_FILE") && s.OwnerOnly == "true" && s.TokensFile == "" {
+	if s.Valid("HOLDFAST_OWNER_ONLY", "HOLDFAST_TOKENS_FILE") && s.IsSet("HOLDFAST_OWNER_ONLY") && s.OwnerOnly == "true" && s.TokensFile == "" {
 		s.addProblem("HOLDFAST_OWNER_ONLY", "requires HOLDFAST_TOKENS_FILE, which gives clients their identities")
 	}
 	s.checkDefaultPort("HOLDFAST_ADVERTISE_NATIVE", string(s.NativeAddr), parse.NativePort)

@@ -69,6 +69,7 @@ func (src *Sources) AddFlags(fs *pflag.FlagSet) {
 			src.addFlag(fs, st.name+"_FILE", "file", desc+", read from a file")
 		}
 	}
+	src.addFlag(fs, autoReloadVar, "bool", "").Hidden = true
 }
 
 func (src *Sources) addFlag(fs *pflag.FlagSet, variable, kind, desc string) *pflag.Flag {

@@ -108,7 +108,7 @@ func TestWarnings(t *testing.T) {
 		"HOLDFAST_PORT=8000": "HOLDFAST_NATIVE_ADDR", "HOLDFAST_HTTP_PORT=8000": "HOLDFAST_HTTP_ADDR", "HOLDFAST_ADDR=a": "listens on",
 		"HOLDFAST_TOKENS_FILE=" + writeTempFile(t, "\ufeff"+entry+" \r\n\r\n"): `token "josé": prefix "build/*" is matched literally`,
 		"HOLDFAST_REATTACH_GRACE=999ms":                                        "fencing", "HOLDFAST_REATTACH_GRACE=0s": "fencing",
-		"HOLDFAST_TOKENS_FILE=" + writeTempFile(t, ""): "every client is denied", "HOLDFAST_AUTO_RELOAD=true": "has no effect",
+		"HOLDFAST_TOKENS_FILE=" + writeTempFile(t, ""): "every client is denied",
 	} {
 		if s := loadEnv(t, variable); len(s.Problems) > 0 || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], want) {
 			t.Errorf("%s: problems %q, warnings %q; want a warning with %q", variable, s.Problems, s.Warnings, want)

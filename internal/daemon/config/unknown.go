@@ -19,6 +19,9 @@ var (
 	addressVarPattern    = regexp.MustCompile(`^HOLDFAST_((.*_)?PORT(_.*)?|HOST|ADDR|ADDRESS|BIND|LISTEN)$`)
 )
 
+// autoReloadVar is not a setting, but a node may keep it for a rollback to a release that needs it.
+const autoReloadVar = "HOLDFAST_AUTO_RELOAD"
+
 // checkUnknownNames rejects a likely typo, which would silently leave a limit or authentication
 // unset, and warns about any other unknown variable.
 func (s *Settings) checkUnknownNames(l sourceLayer) {
@@ -33,8 +36,12 @@ func (s *Settings) checkUnknownNames(l sourceLayer) {
 			s.addWarning(name, "ignored; %s", adviceListen)
 		case name == "HOLDFAST_CONFIG" || name == "HOLDFAST_CONFIG_FILE":
 			s.addProblem(name, "unknown setting; use --config FILE")
-		case suggestion == "HOLDFAST_AUTO_RELOAD", suggestion == "HOLDFAST_MAX_CLUSTER_VERSION" && typo.Count(name, suggestion, 2) > 2:
-			// Earlier releases start with names such as HOLDFAST_RELOAD and HOLDFAST_VERSION. A typo in the
+		case name == autoReloadVar:
+			if on, _ := parse.Bool(value); !on {
+				s.addWarning(name, "ignored; a node always reloads its auth tokens when their files change")
+			}
+		case suggestion == "HOLDFAST_MAX_CLUSTER_VERSION" && typo.Count(name, suggestion, 2) > 2:
+			// Earlier releases start with names such as HOLDFAST_VERSION. A typo in the
 			// cluster version stays an error, because the version would rise for good.
 			s.addWarning(name, "unknown setting, ignored; %s", s.advise(name, suggestion))
 		case suggestion != "":

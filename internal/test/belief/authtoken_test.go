@@ -21,7 +21,7 @@ func TestLockOutlastsTheGraceOfAReplacedToken(t *testing.T) {
 			readToken := func() string { return string(must(os.ReadFile(file))) }
 			synctest.Test(t, func(t *testing.T) {
 				s := defaultSetup()
-				s["mode"], s["JOURNAL"], s["AUTH_TOKEN_FILE"], s["AUTO_RELOAD"] = mode, "always", file, "true"
+				s["mode"], s["JOURNAL"], s["AUTH_TOKEN_FILE"] = mode, "always", file
 				w, stop := newWorld(s, newLockedRand(1), io.Discard)
 				defer stop()
 				time.Sleep(probesBeginAt)

@@ -77,7 +77,7 @@ func TestAuthDifferenceIsAWarning(t *testing.T) {
 func TestAuthDigestFollowsAnAutomaticReload(t *testing.T) {
 	harness.FullTier(t)
 	t.Parallel()
-	s := newCluster(t, 2, "HOLDFAST_AUTO_RELOAD=true")
+	s := newCluster(t, 2)
 	s.httpClient.Transport = authRoundTripper{s.httpClient.Transport, "the-first-token"}
 	var file string
 	for _, n := range s.nodes {

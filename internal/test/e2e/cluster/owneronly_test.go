@@ -18,12 +18,12 @@ import (
 	"holdfast/wire"
 )
 
-// With HOLDFAST_OWNER_ONLY, a fencing token is not enough to release or extend a lock. This holds
+// With a tokens file, a fencing token is not enough to release or extend a lock. This holds
 // on every transport, after a failover, and after a restart from the journals.
 func TestOwnerOnly(t *testing.T) {
 	t.Parallel()
 	tokens := writeTokensFile(t, map[string]string{"alice": "lock", "bob": "lock", "ops": "operate"})
-	s := newCluster(t, 2, "HOLDFAST_OWNER_ONLY=true", "HOLDFAST_TOKENS_FILE="+tokens, "HOLDFAST_REPLICATION=ack", "HOLDFAST_HTTP_STANDBY=forward", fastFailback)
+	s := newCluster(t, 2, "HOLDFAST_TOKENS_FILE="+tokens, "HOLDFAST_REPLICATION=ack", "HOLDFAST_HTTP_STANDBY=forward", fastFailback)
 	s.httpClient.Transport = authRoundTripper{s.httpClient.Transport, "ops"}
 	s.start()
 	n1, n2 := s.nodes[0], s.nodes[1]

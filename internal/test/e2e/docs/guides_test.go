@@ -206,7 +206,7 @@ func TestGPUGuideWithWeights(t *testing.T) {
 	harness.Slow(t)
 	r := newReader(t, filepath.Join(guidesDir, "sharing.md"))
 	r.startCluster("--scope lock,read --prefix jobs/", "HOLDFAST_NATIVE_STANDBY=forward", "HOLDFAST_HTTP_STANDBY=forward",
-		"HOLDFAST_OWNER_ONLY=true", "HOLDFAST_MAX_HOLDERS=6", "HOLDFAST_MAX_WAITERS=4")
+		"HOLDFAST_MAX_HOLDERS=6", "HOLDFAST_MAX_WAITERS=4")
 	r.installJobs("python")
 	r.awaitOutput(asAdmin+"status", "cluster version 4")
 	job := func(weight int) string { return r.block("--weight 2", "--weight 2", fmt.Sprint("--weight ", weight)) }

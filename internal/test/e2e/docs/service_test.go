@@ -56,7 +56,7 @@ func followService(t *testing.T, r *reader) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	r.startCluster("--scope lock,read --prefix customers/", "HOLDFAST_NATIVE_STANDBY=forward", "HOLDFAST_HTTP_STANDBY=forward",
-		"HOLDFAST_OWNER_ONLY=true", "HOLDFAST_MAX_KEYS=16", "HOLDFAST_MAX_WAITERS=32", "HOLDFAST_MAX_OWNER_BYTES=64KiB",
+		"HOLDFAST_MAX_KEYS=16", "HOLDFAST_MAX_WAITERS=32", "HOLDFAST_MAX_OWNER_BYTES=64KiB",
 		"HOLDFAST_MAX_CONNECTIONS_PER_ADDRESS=100", "HOLDFAST_MAX_REQUESTS_PER_ADDRESS=2000")
 	tryService(r, cd)
 
