@@ -105,12 +105,12 @@ func (n *Node) feedEndLocked(now locks.Time, ev *locks.Event, watched bool) {
 }
 
 // feedWaitLocked reports a wait that timed out or was removed.
-func (n *Node) feedWaitLocked(key, owner []byte, outcome locks.Reason) {
+func (n *Node) feedWaitLocked(key, owner []byte, id uint64, outcome locks.Reason) {
 	switch outcome {
 	case locks.ByTimeout:
 		n.feed.Add(n.clock.wallTime(n.clock.now()), feed.Notice{Type: feed.Timeout, Owner: string(owner)}, key)
 	case locks.ByRemoval:
-		n.feed.Add(n.clock.wallTime(n.clock.now()), feed.Notice{Type: feed.Removed, Owner: string(owner)}, key)
+		n.feed.Add(n.clock.wallTime(n.clock.now()), feed.Notice{Type: feed.Removed, Owner: string(owner), WaitID: id}, key)
 	}
 }
 

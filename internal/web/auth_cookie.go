@@ -23,7 +23,7 @@ import (
 //	version u8 = 2 | issue time i64, Unix seconds | random id, 16 bytes | auth token ID, 16 bytes | mac, 32 bytes
 //	mac = HMAC-SHA256(key, "holdfast cookie 2\n" | all bytes before the mac)
 //
-// The key is the cluster secret, so that every node accepts the cookie, or else a random key of
+// The key is the cluster secret, so that every node that was running accepts the cookie, or else a random key of
 // this process. The auth token cannot be derived from the cookie, nor the cookie forged from the
 // tokens file. A cookie has the token's current rights, and is valid until it expires, the token is
 // revoked, or the browser signs out (auth_logout.go).

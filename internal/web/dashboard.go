@@ -79,14 +79,14 @@ func (s *Server) authenticatePages(pages *ui.UI) func(http.Handler) http.Handler
 			caller, errResp := s.identifyCaller(r)
 			switch {
 			case errResp != nil:
-				pages.Login(w, r, errResp.Status, r.URL.RequestURI(), toSentence(errResp.Plain))
+				pages.Login(w, r, errResp.Status, ui.ReturnPath(r), toSentence(errResp.Plain))
 			case caller == nil:
 				s.rejectAnonymous(r)
 				pages.Unauthenticated(w, r)
 			case !caller.Has(auth.Read):
 				reason := caller.Refusal(auth.Read, "")
 				s.rejectForbidden(r, caller, reason, "")
-				pages.Login(w, r, http.StatusForbidden, r.URL.RequestURI(), toSentence(reason))
+				pages.Login(w, r, http.StatusForbidden, ui.ReturnPath(r), toSentence(reason))
 			default:
 				next.ServeHTTP(w, withCaller(r, caller))
 			}

@@ -71,6 +71,7 @@ type Notice struct {
 	Weight  uint16 // 0 for a grant of one slot
 	Key     string
 	Token   locks.Token
+	WaitID  uint64 // of a removed waiter: see history.WaitID
 	Owner   string
 	Node    string // the other node concerned
 	Role    string

@@ -11,6 +11,7 @@ import (
 // Query selects records. A zero field matches everything, except that Limit is required.
 type Query struct {
 	Key, Prefix, Owner string
+	ID                 uint64                // a hold's token, or the WaitID of a wait
 	Outcome            string                // one of the names that Outcomes returns
 	Slot               *uint16               // the hold had this slot number
 	Since, Until       time.Time             // the wait or the hold overlaps this period
@@ -63,6 +64,7 @@ func (q *Query) overlaps(e packedRecord, wall WallClock) bool {
 
 func (q *Query) matches(e packedRecord) bool {
 	return (q.Key == "" || q.Key == string(e.key())) &&
+		(q.ID == 0 || q.ID == e.id()) &&
 		e.keyHasPrefix(q.Prefix) &&
 		(q.Owner == "" || q.Owner == string(e.textField(textOwner))) &&
 		(q.Outcome == "" || q.Outcome == e.outcome().String()) &&

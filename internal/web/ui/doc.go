@@ -6,7 +6,8 @@
 // displayed also pass through splitInvisible, which makes invisible characters visible.
 //
 // Only the forms in force.go and remove.go change the lock table. Each has its own confirmation
-// page.
+// page. A browser may send a form again at any time and to any node, so the result comes from the state
+// and history of the hold or wait that it names (fate.go), and not from a memory of the request.
 //
 // # Updates
 //
@@ -28,9 +29,9 @@
 // token with key prefixes cannot open Connections or This node. Events shows grants and releases only for
 // a key prefix. Keys omits the lease bar and the value for a key with more than 256 holders.
 //
-// A slot is marked "gone?" if its holder has disconnected or stopped extending, "retired" if it is unused
-// and above the limit after a resize, and "unknown" if it may belong to a holder beyond the first 10,000
-// or to one without a slot number.
+// A slot is marked "gone?" if its holder has stopped extending, or has lost the connection with which it
+// extended or to which it is bound. It is "retired" if it is unused and above the limit after a resize,
+// and "unknown" if it may belong to a holder beyond the first 10,000 or to one without a slot number.
 //
 // Invisible characters are shown as codes such as U+200B, which the browser's search does not match.
 // Leading, trailing and repeated spaces are shown as ␣.

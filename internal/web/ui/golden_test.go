@@ -95,7 +95,7 @@ func TestGolden(t *testing.T) {
 		"heads":   headerRow(keyHeaders(parseKeysQuery(map[string][]string{"sort": {"lease"}, "q": {"a&b"}}, false), false)),
 		"key":     keyView(key),
 		"events":  eventTable([]eventRow{event}, "Events", true),
-		"force":   forceView(forcePage{layout: testLayout("locks", "Force release"), Key: splitInvisible(hostileText), RawKey: hostileText, KeyURL: keyURL(hostileText), Token: "4104", Owner: hostileText, Problem: "No.", Reason: hostileText, TypedKey: hostileText, HolderChanged: true}),
+		"force":   forceView(forcePage{layout: testLayout("locks", "Force release"), Key: splitInvisible(hostileText), RawKey: hostileText, KeyURL: keyURL(hostileText), Token: "4104", Owner: hostileText, Problem: "No.", Reason: hostileText, TypedKey: hostileText}),
 		"remove":  removeView(removePage{layout: testLayout("locks", "Remove waiter"), Key: splitInvisible(hostileText), RawKey: hostileText, KeyURL: keyURL(hostileText), Ticket: "01", Owner: hostileText}),
 		"limits":  nodeView(nodePage{layout: testLayout("node", "This node"), Limits: limitRows(&node.Status{Stats: locks.Stats{Keys: 9}}, &locks.Config{MaxKeys: 10}, 5), Settings: []Setting{{"HOLDFAST_X", "<x>", "environment"}}}),
 		"login":   loginView("system", "/ui/locks?q=a", "The auth token is not one of this node's."),

@@ -283,8 +283,8 @@ func TestForceReleaseFormValidation(t *testing.T) {
 		{url.Values{"key": {"k"}, "token": {token}, "typed": {"k"}, "reason": {"  "}}, 400, "The reason is empty"},
 		{url.Values{"key": {"k"}, "token": {token}, "typed": {"k"}, "reason": {strings.Repeat("r", 256)}}, 400, "The reason is 256 bytes long, at most 255 are allowed"},
 		{url.Values{"key": {"k"}, "token": {token}, "typed": {"k"}, "reason": {"two\nlines"}}, 400, "The reason contains control character U+000A"},
-		{url.Values{"key": {"k"}, "token": {"8"}, "typed": {"k"}, "reason": {"r"}}, 409, "The holder changed"},
-		{url.Values{"key": {"none"}, "token": {"8"}, "typed": {"none"}, "reason": {"r"}}, 409, "Nobody holds"},
+		{url.Values{"key": {"k"}, "token": {"8"}, "typed": {"k"}, "reason": {"r"}}, 409, "has no record of why"},
+		{url.Values{"key": {"none"}, "token": {"8"}, "typed": {"none"}, "reason": {"r"}}, 409, "no longer holds the key"},
 		{url.Values{"key": {strings.Repeat("k", 20_000)}}, 400, "could not be read"},
 	} {
 		resp, body := doRequest(t, s, "POST", "/ui/force", c.form)

@@ -118,17 +118,17 @@ func TestPagesExplainHoldsAndWaits(t *testing.T) {
 	s.acquireAs("writer", "doc", 0, 0)
 	const slot, readers = "needs 1 slot, and 2 of 2 are in use: 1 slot must be released", "is a writer, and needs all 2 readers to release the key"
 	for path, want := range map[string]string{
-		"/":                      "cron finished",
-		"/ui/locks":              "cron finished",
-		"/ui/lock?key=job":       "finished, kept on purpose",
-		"/ui/owner?name=cron":    "finished, kept on purpose",
-		"/ui/owner?name=late":    "this holder has finished",
-		"/ui/force?key=job":      "lets the job run again",
-		"/ui/lock?key=gpu":       slot,
-		"/ui/force?key=gpu":      slot,
-		"/ui/owner?name=trainer": slot,
-		"/ui/lock?key=doc":       readers,
-		"/ui/owner?name=writer":  readers,
+		"/":                   "cron finished",
+		"/ui/locks":           "cron finished",
+		"/ui/lock?key=job":    "finished, kept on purpose",
+		"/ui/owner?name=cron": "finished, kept on purpose",
+		"/ui/owner?name=late": "this holder has finished",
+		"/ui/force?key=job&token=" + tokenOf(s, "job"): "lets the job run again",
+		"/ui/lock?key=gpu": slot,
+		"/ui/force?key=gpu&token=" + tokenOf(s, "gpu"): slot,
+		"/ui/owner?name=trainer":                       slot,
+		"/ui/lock?key=doc":                             readers,
+		"/ui/owner?name=writer":                        readers,
 	} {
 		if text := s.textOf(t, path); !strings.Contains(text, want) {
 			t.Errorf("%s lacks %q: %s", path, want, text)
@@ -182,7 +182,7 @@ func TestKeysAndFiguresBreakWellOnAPhone(t *testing.T) {
 	s.addWaiters(key, 2, 30*time.Minute)
 	s.addHistory(key)
 	b := openTab(t, s)
-	for _, path := range []string{"/", "/ui/locks", "/ui/lock?key=" + key, "/ui/owner?name=worker-1", "/ui/force?key=" + key, "/ui/history"} {
+	for _, path := range []string{"/", "/ui/locks", "/ui/lock?key=" + key, "/ui/owner?name=worker-1", "/ui/force?key=" + key + "&token=" + tokenOf(s, key), "/ui/history"} {
 		b.Visit(path)
 		for width := int64(360); width <= 430; width += 10 {
 			b.Run(chromedp.EmulateViewport(width, 860))

@@ -123,14 +123,18 @@ func TestForceRelease(t *testing.T) {
 
 	s.holderSession.Do([]locks.Command{{Op: locks.OpRelease, Key: []byte(key), Token: s.tokensByKey[key]}})
 	b.Load(chromedp.SetValue(chromedp.CSS("input[name=typed]"), key), browsertest.Click("button.danger"))
-	b.MustShow("The holder changed", "Current holder", "worker-1", "Nothing was changed")
+	b.MustShow("no longer holds the key: it released the lock at", "Nothing was changed")
+	b.saveScreenshot("force-refused")
 	if v, _, _ := s.node.View([]byte(key), 1, 9); v.Holders[0].Origin.Owner != "worker-1" || v.WaitersTotal != 1 {
 		t.Fatalf("something was changed: %+v", v)
 	}
-	if typed := evalJS[string](b, "document.querySelector('input[name=typed]').value"); typed != "" {
-		t.Errorf("for the new holder %q is typed already", typed)
+	if evalJS[bool](b, "!!document.querySelector('form.act')") {
+		t.Error("the refusal has a form for the next holder")
 	}
+	b.LoadExpecting("/ui/lock?key=nightly%2Freport", browsertest.Click("main a.button"))
 
+	b.Load(browsertest.Click("a.danger"))
+	b.Run(browsertest.Fill("input[name=reason]", "incident 4711"))
 	second := evalJS[string](b, "document.querySelector('input[name=token]').value")
 	b.LoadExpecting("/ui/lock?key=nightly%2Freport&done=forced&token="+second, browsertest.Fill("input[name=typed]", key), browsertest.Click("button.danger"))
 	b.MustShow("Force-released", second+", which was held by worker-1", "worker-2")
@@ -153,9 +157,11 @@ func TestRemoveWaiter(t *testing.T) {
 	b.Visit("/ui/lock?key=k")
 	b.Load(browsertest.Click("tbody tr:nth-child(2) a.danger"))
 	b.MustShow("worker-2")
-	b.LoadExpecting("/ui/lock?key=k&done=removed&owner=worker-2", browsertest.Fill("input[name=reason]", "stuck"), browsertest.Click("button.danger"))
+	b.LoadExpecting("/ui/lock?key=k&done=removed&ticket=30303030303030303030303030303032", browsertest.Fill("input[name=reason]", "stuck"), browsertest.Click("button.danger"))
 	b.MustShow("Removed a waiter", "Waiters: 1")
 	b.Visit("/ui/remove?key=k&ticket=30303030303030303030303030303032")
+	b.MustShow("Removed a waiter")
+	b.Visit("/ui/remove?key=k&ticket=30303030303030303030303030303039")
 	b.MustShow("is no longer waiting")
 }
 
@@ -226,10 +232,10 @@ func TestStandby(t *testing.T) {
 		t.Error("a standby offers to force a release")
 	}
 	b.Visit("/ui/force?key=k&token=" + tokenOf(s, "k"))
-	b.MustShow("Only the active node", "Open n2")
+	b.MustShow("Only the active node", "Open the key on n2")
 	form := url.Values{"key": {"k"}, "typed": {"k"}, "token": {tokenOf(s, "k")}, "reason": {"r"}}
 	resp, body := doRequest(t, s, "POST", "/ui/force", form)
-	if resp.StatusCode != 409 || !strings.Contains(body, `href="http://10.0.0.2:7621/"`) {
+	if resp.StatusCode != 409 || !strings.Contains(body, `href="http://10.0.0.2:7621/ui/lock?key=k"`) {
 		t.Errorf("a standby takes the form: %d %s", resp.StatusCode, body)
 	}
 	if v, _, _ := s.node.View([]byte("k"), 1, 1); v.HoldersTotal != 1 {
@@ -274,7 +280,7 @@ func TestRevokedSessionShowsSignIn(t *testing.T) {
 	}
 }
 
-// A form that was refused has a URL that shows it again, so signing in can lead back to it.
+// A form that was refused has a URL that shows it again.
 func TestRefusedFormKeepsItsURL(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)

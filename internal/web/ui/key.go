@@ -97,7 +97,7 @@ func (u *UI) serveKey(w http.ResponseWriter, r *http.Request) {
 	if p.Health.State == membership.NoService {
 		p.Forecast = "Nothing is granted until the service is back."
 	}
-	p.Flash = viewer.confirmation(r.URL.Query())
+	p.Flash = viewer.confirmation(key, r.URL.Query())
 	p.History = viewer.findHistory(history.Query{Key: key, Limit: maxRecentRecords}, url.Values{"key": {key}})
 	if v.HoldersTotal+v.WaitersTotal+len(p.History.Rows) == 0 {
 		p.WiderSearch = newWiderSearch(key)
@@ -146,9 +146,11 @@ func activityOf(h *locks.HolderView, now locks.Time) explain.Activity {
 	return signs.Activity()
 }
 
-// seemsGone reports whether someone should look at the holder.
+// seemsGone reports whether the holder has stopped doing what kept its lock. One that has only
+// disconnected may have left on purpose, as 'holdfast acquire' does.
 func seemsGone(h *locks.HolderView, now locks.Time) bool {
-	return h.ClientLost() || activityOf(h, now) == explain.Overdue
+	activity := activityOf(h, now)
+	return activity == explain.Gone || activity == explain.Overdue || (activity == explain.Absent && h.Bound)
 }
 
 func newHolderRow(key string, h *locks.HolderView, now locks.Time, isOperator, canAct bool) holderRow {

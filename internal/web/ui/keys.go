@@ -246,7 +246,7 @@ var keyColumns = []column{
 	{name: "owner", title: "Holder"},
 	{name: "token", title: "Token", alignRight: true, descByDefault: true, hideOnNarrow: true},
 	{name: "held_for", title: "Held for", alignRight: true, descByDefault: true, hideOnNarrow: true},
-	{name: "lease", title: "Lease left", alignRight: true, hideOnNarrow: true},
+	{name: "lease", title: "Lease left", alignRight: true},
 	{name: "waiters", title: "Waiters", alignRight: true, descByDefault: true},
 	{name: "oldest_wait", title: "Longest wait", alignRight: true, descByDefault: true, hideOnNarrow: true},
 }

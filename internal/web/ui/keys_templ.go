@@ -406,7 +406,7 @@ func keyRowView(r keyRow) templ.Component {
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
-			var templ_7745c5c3_Var19 = []any{"right", "figure", "nowrap", "extra", templ.KV("low", r.LeaseLow)}
+			var templ_7745c5c3_Var19 = []any{"right", "figure", "nowrap", templ.KV("low", r.LeaseLow)}
 			templ_7745c5c3_Err = templ.RenderCSSItems(ctx, templ_7745c5c3_ElementWriter, templ_7745c5c3_Var19...)
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err

@@ -18,11 +18,19 @@ func (u *UI) Login(w http.ResponseWriter, r *http.Request, status int, back, pro
 // Unauthenticated responds with a 401 and the sign-in form, which returns to the requested page
 // afterwards.
 func (u *UI) Unauthenticated(w http.ResponseWriter, r *http.Request) {
-	back := "/"
-	if r.Method == http.MethodGet || r.Method == http.MethodHead {
-		back = r.URL.RequestURI()
+	u.Login(w, r, http.StatusUnauthorized, ReturnPath(r), "")
+}
+
+// ReturnPath returns the page to open after a sign-in that has interrupted r. For an action it is the
+// key's page, because the key may have changed meanwhile.
+func ReturnPath(r *http.Request) string {
+	switch key := r.URL.Query().Get("key"); {
+	case IsAction(r.URL.Path) && key != "":
+		return keyURL(key)
+	case r.Method == http.MethodGet || r.Method == http.MethodHead:
+		return r.URL.RequestURI()
 	}
-	u.Login(w, r, http.StatusUnauthorized, back, "")
+	return "/"
 }
 
 // SafeReturnPath prevents open redirects: it returns back if that is a path on this site, and

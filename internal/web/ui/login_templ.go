@@ -80,7 +80,7 @@ func loginView(theme, back, problem string) templ.Component {
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
-			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 5, "\"> <label><span>Auth token</span> <input type=\"password\" name=\"token\" required autofocus autocomplete=\"current-password\"></label><p class=\"buttons\"><button class=\"button\">Sign in</button></p></form><p>The session lasts twelve hours, or until you sign out. Programs send their token as <code>Authorization: Bearer …</code> or <code>X-Holdfast-Auth: …</code>; never put it in a URL.</p></main>")
+			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 5, "\"> <label><span>Auth token</span> <input type=\"password\" name=\"token\" required autofocus autocomplete=\"current-password\"></label><p class=\"buttons\"><button class=\"button\">Sign in</button></p></form><p>The session lasts twelve hours, or until you sign out. A node that restarts asks again. Programs send their token as <code>Authorization: Bearer …</code> or <code>X-Holdfast-Auth: …</code>; never put it in a URL.</p></main>")
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}

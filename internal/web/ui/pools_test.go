@@ -72,3 +72,19 @@ func TestFoldersCountOnlyVisibleKeys(t *testing.T) {
 		}
 	}
 }
+
+// 'holdfast acquire' disconnects on purpose, whether or not others wait.
+func TestSlotOfAHolderThatLeftOnPurposeIsNotSuspect(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	for _, flags := range []locks.Flags{0, locks.Bound} {
+		session := s.node.Open(locks.Origin{Owner: fmt.Sprint("bound-", flags != 0), Transport: "native"}, tokenSink{})
+		session.Do([]locks.Command{{Op: locks.OpAcquire, Key: []byte("pool"), Slots: 2, Lease: time.Hour, Flags: flags}})
+		session.Close()
+	}
+	s.waiterSession.Do([]locks.Command{{Op: locks.OpAcquire, Key: []byte("pool"), Slots: 2, Lease: time.Hour}})
+	_, body := doRequest(t, s, "GET", "/ui/lock?key=pool", nil)
+	if _, second, _ := strings.Cut(body, "slot 1 "); strings.Count(body, "gone?") != 1 || !strings.Contains(second, "gone?") {
+		t.Errorf("only the bound holder must be marked:\n%s", body)
+	}
+}

@@ -99,7 +99,7 @@ type Action struct {
 	Token  locks.Token
 	Ticket locks.Ticket
 	Reason string // as given by the operator
-	Result string // the name of the reply code, "unavailable" or "repeated"
+	Result string // the name of the reply code, "unavailable", or "repeated" if an operator had already done it
 }
 
 // Event is a notice from the node's feed, prepared for display.
@@ -142,9 +142,6 @@ type UI struct {
 
 	mu        sync.Mutex // guards cachedTop; held during the scan that computes it
 	cachedTop *topKeys
-
-	actionMu    sync.Mutex // guards lastOutcome; held while an action runs, so that its repetition waits
-	lastOutcome outcome    // of the last action that was not refused
 }
 
 // New returns the dashboard for cfg.

@@ -1,6 +1,7 @@
 package ui_test
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -11,7 +12,10 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"holdfast/internal/auth"
 	"holdfast/internal/locks"
+	"holdfast/internal/node"
+	"holdfast/internal/web"
 	"holdfast/internal/web/browsertest"
 )
 
@@ -90,13 +94,86 @@ func TestBannerNeedsAnEventAndNamesItsHold(t *testing.T) {
 	if banner := bannerAt(done); !strings.Contains(banner, token) || !strings.Contains(banner, "build-7") {
 		t.Errorf("after the release: %s", banner)
 	}
-	for _, query := range []string{"key=k&done=forced", "key=k&done=forced&token=8", "key=k&done=removed&owner=worker-2", "key=other&done=forced&token=" + token} {
+	for _, query := range []string{"key=k&done=forced", "key=k&done=forced&token=8", "key=k&done=removed&ticket=" + waiterTicket(2), "key=other&done=forced&token=" + token} {
 		if banner := bannerAt("/ui/lock?" + query); banner != "" {
 			t.Errorf("%s: %s", query, banner)
 		}
 	}
-	if resp := force("another operator"); resp.StatusCode != http.StatusConflict {
+	if resp := force("another operator"); resp.Header.Get("Location") != done {
 		t.Errorf("another form for the same hold: %s", resp.Status)
+	}
+}
+
+// waiterTicket returns the ticket that addWaiters gives worker-n.
+func waiterTicket(n int) string { return fmt.Sprintf("%x", fmt.Sprintf("%016d", n)) }
+
+// The result depends on the hold or wait, and neither on later actions nor on the node's role.
+func TestFormSentAgainHasATrueResult(t *testing.T) {
+	var isStandby atomic.Bool
+	s := newFixture(t, func(c *web.Config) {
+		c.UI.Active = func() node.ActiveNode { return node.ActiveNode{Here: !isStandby.Load()} }
+	})
+	s.hold("k", time.Hour)
+	s.hold("released", time.Hour)
+	s.hold("held", time.Hour)
+	s.addWaiters("k", 4, 0)
+	s.holderSession.Do([]locks.Command{{Op: locks.OpRelease, Key: []byte("released"), Token: s.tokensByKey["released"]}})
+	submit := func(action, key, field, id string) string {
+		resp, body := doRequest(t, s, "POST", "/ui/"+action, url.Values{"key": {key}, field: {id}, "typed": {key}, "reason": {"stuck"}})
+		if resp.StatusCode == http.StatusSeeOther {
+			_, body = doRequest(t, s, "GET", resp.Header.Get("Location"), nil)
+		} else if strings.Contains(body, `class="act"`) || !strings.Contains(body, `href="/ui/lock?key=`+key+`"`) {
+			t.Errorf("%s %s: the refusal has a form, or no link to the key", action, id)
+		}
+		return body
+	}
+	cases := []struct{ action, key, field, id, want string }{
+		{"force", "k", "token", tokenOf(s, "k"), "which was held by"},
+		{"remove", "k", "ticket", waiterTicket(3), "Removed a waiter at"},
+		{"remove", "k", "ticket", waiterTicket(1), "it has been granted. Nothing was changed."},
+		{"force", "released", "token", tokenOf(s, "released"), "it released the lock at"},
+		{"force", "k", "token", "8", "the outcome is unknown"},
+		{"remove", "k", "ticket", waiterTicket(9), "the outcome is unknown"},
+	}
+	for round := range 3 {
+		isStandby.Store(round == 2)
+		for _, c := range cases {
+			if body := submit(c.action, c.key, c.field, c.id); !strings.Contains(body, c.want) {
+				t.Errorf("round %d, %+v:\n%s", round, c, body)
+			}
+		}
+	}
+	if body := submit("force", "held", "token", tokenOf(s, "held")); !strings.Contains(body, "it may still take effect") {
+		t.Errorf("a standby knows the outcome for a hold that goes on:\n%s", body)
+	}
+	if v, _, _ := s.node.View([]byte("k"), 1, 9); v.Holders[0].Origin.Owner != "worker-1" || v.WaitersTotal != 2 {
+		t.Errorf("the key is %+v", v)
+	}
+}
+
+func TestSignInDuringAFormLeadsToTheKey(t *testing.T) {
+	s := newFixture(t, func(c *web.Config) { c.Auth = auth.NewGuard(nil) })
+	for _, path := range []string{"/ui/force?key=a%26b&token=8", "/ui/remove?key=a%26b&ticket=" + waiterTicket(1)} {
+		for _, method := range []string{"GET", "POST"} {
+			if _, body := doRequest(t, s, method, path, nil); !strings.Contains(body, `name="back" value="/ui/lock?key=a%26b"`) {
+				t.Errorf("%s %s:\n%s", method, path, body)
+			}
+		}
+	}
+}
+
+func TestPhoneShowsTheLeaseInLists(t *testing.T) {
+	s := newFixture(t, nil)
+	s.hold("deploy/service-with-a-long-name", 90*time.Minute+30*time.Second)
+	s.addWaiters("deploy/service-with-a-long-name", 12, 0)
+	b := openTab(t, s, chromedp.EmulateViewport(390, 800))
+	for name, path := range map[string]string{"keys": "/ui/locks", "owner": "/ui/owner?name=build-7.example/412"} {
+		b.Visit(path)
+		const visible = `[...document.querySelectorAll("table td")].some(c => /1h ?30/.test(c.innerText) && c.offsetWidth > 0 && c.getBoundingClientRect().right <= innerWidth)`
+		if !evalJS[bool](b, visible) {
+			t.Errorf("%s hides the lease:\n%s", path, b.Text())
+		}
+		b.saveScreenshot("phone-lease-" + name)
 	}
 }
 

@@ -90,9 +90,11 @@ func (u *UI) authorize(w http.ResponseWriter, r *http.Request, scope auth.Scope,
 	if u.cfg.OnDenied != nil {
 		u.cfg.OnDenied(r, reason, key)
 	}
-	u.writeMessage(w, r, http.StatusForbidden, messagePage{
-		layout: u.newLayout(r, "", "Not allowed"), Text: "Access denied: " + reason + ".", Link: "/ui/locks", LinkText: "Keys",
-	})
+	page := messagePage{layout: u.newLayout(r, "", "Not allowed"), Text: "Access denied: " + reason + ".", Link: "/ui/locks", LinkText: "Keys"}
+	if key != "" && u.cfg.Caller(r).CanRead(key) {
+		page.Link, page.LinkText = keyURL(key), backToKey
+	}
+	u.writeMessage(w, r, http.StatusForbidden, page)
 	return false
 }
 

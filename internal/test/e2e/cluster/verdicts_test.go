@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+
 	"holdfast/internal/test/harness"
 	"holdfast/internal/web/browsertest"
 	"holdfast/wire"
@@ -57,6 +59,45 @@ func TestDashboardActionWithoutQuorumHasAnUnknownOutcome(t *testing.T) {
 			tab.IgnoreErrors("status of 503")
 		})
 	}
+}
+
+// The browser sends the same form to a leader without a quorum, to that node after its step-down, and
+// again after another action.
+func TestForceFormSentAgainAcrossAStepDown(t *testing.T) {
+	t.Parallel()
+	s, leader := startContendedRaft(t)
+	leader.expectStatus(leader.mustDial(), harness.Try("other", longLease), wire.StatusGranted)
+	openForm := func(n *node, key string) *browsertest.Tab {
+		tab := browsertest.Open(t, n.url())
+		tab.Visit("/ui/lock?key=" + key)
+		tab.Load(browsertest.Click("a[href^='/ui/force']"))
+		tab.Run(browsertest.Fill("input[name=typed]", key), browsertest.Fill("input[name=reason]", "stuck"))
+		return tab
+	}
+	tab := openForm(leader, "k")
+	s.pauseAllExcept(leader)
+	tab.Load(browsertest.Click("button.danger"))
+	tab.MustShow("Outcome unknown")
+	leader.awaitRole("joining")
+	tab.Load(chromedp.Reload())
+	tab.MustShow("Outcome unknown", "Only the active node", "it may still take effect")
+	saveScreenshots(tab, "stepped-down")
+
+	// With one peer back, a new leader needs the old one's vote, so it has the release in its log.
+	peer := s.nodesExcept(leader)[0]
+	peer.resume()
+	leader.awaitBody("/v1/history?key=k&local=1", `"forced"`)
+	other := openForm(s.awaitLeader(leader, peer), "other")
+	other.Load(browsertest.Click("button.danger"))
+	other.MustShow("Force-released")
+	tab.Load(chromedp.Reload())
+	tab.MustShow("Force-released", "which was held by raw")
+	if text := tab.Text(); strings.Contains(text, "Nothing was changed") || browsertest.Eval[bool](tab, "!!document.querySelector('form.act')") {
+		t.Errorf("the page denies the release, or has a form:\n%s", text)
+	}
+	saveScreenshots(tab, "reloaded")
+	tab.IgnoreErrors("status of 503")
+	tab.IgnoreErrors("status of 409")
 }
 
 func TestCommandWithoutQuorumHasAnUnknownOutcome(t *testing.T) {
