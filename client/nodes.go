@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/internal/clientside/connenv"
 	"holdfast/wire"
 )
 
@@ -45,8 +46,8 @@ func instanceID(welcome *wire.Reply) string {
 	return ""
 }
 
-// setNodes stores the node list from a push. It skips malformed entries.
-func (c *Client) setNodes(list, cluster string) {
+// setNodes stores the node list from a push on n. It skips malformed entries.
+func (c *Client) setNodes(n *conn, list, cluster string) {
 	var nodes []clusterNode
 	for entry := range strings.FieldsSeq(list) {
 		name, rest, _ := strings.Cut(entry, "=")
@@ -58,6 +59,7 @@ func (c *Client) setNodes(list, cluster string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.nodeSearch.nodes = nodes
+	c.noteOwnPortLocked(n)
 	c.updateUsableLocked()
 }
 
@@ -73,9 +75,29 @@ func isDialable(addr string) bool {
 // connected. An earlier connection to a discovered address does not prevent that, because it may
 // have been relayed to another node.
 func (c *Client) mayDialLocked(addr string) bool {
-	return c.cfg.follow == FollowAny && !slices.ContainsFunc(c.endpoints, func(e *endpoint) bool {
+	return c.cfg.follow != FollowConfigured && !c.isBehindTunnelLocked(addr) && !slices.ContainsFunc(c.endpoints, func(e *endpoint) bool {
 		return e.addr == addr && (!e.discovered || e.conn == nil)
 	})
+}
+
+// noteOwnPortLocked records whether n's address has a port that its node listens on or advertises. If a
+// standby relays n, the welcome is another node's.
+func (c *Client) noteOwnPortLocked(n *conn) {
+	w, port := &n.welcome, portOf(n.endpoint.addr)
+	advertised := slices.ContainsFunc(c.nodeSearch.nodes, func(node clusterNode) bool {
+		return portOf(node.addr) == port && (node.name == w.node || w.tunnelled)
+	})
+	if !n.endpoint.discovered && (advertised || portOf(w.listener) == port) {
+		c.reachedOwnPort = true
+	}
+}
+
+func portOf(addr string) string { return addr[strings.LastIndexByte(addr, ':')+1:] }
+
+// isBehindTunnelLocked reports whether FollowUnlessTunnelled forbids an address that a node has named.
+func (c *Client) isBehindTunnelLocked(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	return c.cfg.follow == FollowUnlessTunnelled && !c.reachedOwnPort && connenv.IsLoopback(host)
 }
 
 // isOneNodeLocked reports whether the node last seen at e, and no other, advertises e's address.

@@ -36,6 +36,9 @@ const (
 	FollowAny Follow = iota
 	// FollowConfigured dials only configured addresses.
 	FollowConfigured
+	// FollowUnlessTunnelled is like FollowAny, but dials a loopback address only once it has reached a
+	// node at that node's own port. Through an SSH tunnel, such an address may belong to another program.
+	FollowUnlessTunnelled
 )
 
 // maxAuthBytes keeps a hello with the longest owner well within one frame.
@@ -207,8 +210,8 @@ func (c *config) validate() error {
 	if c.log == nil {
 		bad("WithLogger: nil; leave the option out for no log")
 	}
-	if c.follow > FollowConfigured {
-		bad("WithFollow: %d; must be FollowAny or FollowConfigured", c.follow)
+	if c.follow > FollowUnlessTunnelled {
+		bad("WithFollow: %d; must be FollowAny, FollowConfigured or FollowUnlessTunnelled", c.follow)
 	}
 	for _, d := range [...]struct {
 		name string

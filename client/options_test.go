@@ -33,7 +33,7 @@ func TestNewRejectsInvalidArguments(t *testing.T) {
 		{ok, WithAuthToken(strings.Repeat("s", 4097)), "WithAuthToken: 4097 bytes; must be at most 4096"},
 		{ok, WithDialer(nil), "WithDialer: nil"},
 		{ok, WithLogger(nil), "WithLogger: nil"},
-		{ok, WithFollow(7), "WithFollow: 7; must be FollowAny or FollowConfigured"},
+		{ok, WithFollow(7), "WithFollow: 7; must be FollowAny, FollowConfigured or FollowUnlessTunnelled"},
 		{ok, WithReconnect(0), "WithReconnect: 0s; must be 1ms to 24h0m0s"},
 		{ok, WithReconnect(25 * time.Hour), "WithReconnect: 25h0m0s; must be 1ms to 24h0m0s"},
 		{ok, WithReleaseRetry(0, time.Second), "WithReleaseRetry: total: 0s"},

@@ -33,7 +33,7 @@ func (c *Client) handlePush(n *conn, p *push) {
 		n.recentGrants.clear()
 		c.handleRedirect(n, p.addr, p.node)
 	case wire.OpNodes:
-		c.setNodes(p.nodes, p.cluster)
+		c.setNodes(n, p.nodes, p.cluster)
 	case wire.OpPing:
 		n.answerChallenge()
 	}

@@ -47,6 +47,8 @@ func (c *Client) describeDeadRedirectLocked() string {
 	switch {
 	case to.dialErr != nil:
 		outcome = fmt.Sprintf("could not be reached (%v)", to.dialErr)
+	case c.isBehindTunnelLocked(to.addr):
+		outcome = "is not dialled, " + connenv.ErrBehindTunnel.Error()
 	case c.cfg.follow == FollowConfigured:
 		outcome = "no configured address leads to"
 	}

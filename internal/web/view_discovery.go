@@ -14,6 +14,7 @@ type discoveryBody struct {
 	Instances  []string `json:"instances"`
 	ClusterID  string   `json:"cluster_id"`
 	Native     string   `json:"native"`
+	HTTP       []string `json:"http,omitempty"`
 	NativePort int      `json:"native_port"`
 	HTTPPort   int      `json:"http_port"`
 	TLS        bool     `json:"tls"`
@@ -26,7 +27,7 @@ func (s *Server) discoveryView(r *http.Request, _ struct{}) *reply.Response {
 	st := s.node.Status()
 	body := discoveryBody{
 		Node: st.Name, Instances: s.node.Instances(), ClusterID: s.node.NodeList().Cluster,
-		Native: st.Native, NativePort: s.cfg.NativePort, HTTPPort: s.cfg.HTTPPort, TLS: s.cfg.TLS != nil, MayRead: callerOf(r).Has(auth.Read),
+		Native: st.Native, HTTP: st.HTTP, NativePort: s.cfg.NativePort, HTTPPort: s.cfg.HTTPPort, TLS: s.cfg.TLS != nil, MayRead: callerOf(r).Has(auth.Read),
 	}
 	return reply.OK(body, st.Name)
 }

@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"holdfast/cmd/holdfast/internal/httpapi"
 )
 
 func TestHTTPCandidates(t *testing.T) {
@@ -35,7 +37,7 @@ func TestNativeCandidates(t *testing.T) {
 		{"lb:7621", "n1:7620", "[lb:7620 n1:7620]"},
 		{"proxy:443", "n1:7620", "[n1:7620]"},
 	} {
-		node := Node{Native: c.advertised, NativePort: 7620, HTTPPort: 7621}
+		node := Node{Native: c.advertised, NativePort: 7620, OwnPorts: httpapi.OwnPorts{HTTPPort: 7621}}
 		if got := fmt.Sprint(nativeCandidates(&url.URL{Host: c.reached}, &node)); got != c.want {
 			t.Errorf("%+v: %s", c, got)
 		}

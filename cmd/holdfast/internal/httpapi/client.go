@@ -46,6 +46,7 @@ type Client struct {
 	bases      []url.URL  // in the order to try: the last to respond, then configured ones, then learned ones
 	advertised []url.URL  // addresses that the cluster lists
 	clusterID  string     // what an address that is not configured must state; empty = unknown
+	usesTunnel bool       // a configured address has led to a node through another port
 }
 
 // New returns a client. It connects on the first request.
@@ -113,7 +114,7 @@ func (c *Client) isAllowed(base url.URL) bool {
 }
 
 func (c *Client) isAllowedLocked(base url.URL) bool {
-	if c.isTLSDowngrade(base) {
+	if c.isTLSDowngrade(base) || c.isBehindTunnelLocked(base) {
 		return false
 	}
 	return slices.Contains(c.advertised, base) ||

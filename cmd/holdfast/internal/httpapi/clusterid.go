@@ -31,16 +31,23 @@ func (c *Client) listsUnconfigured(view *membership.View) bool {
 }
 
 // fetchClusterID returns the cluster ID of the node at base, which is empty if it is standalone or
-// still starting. An ingress in front of it may hide the route that states it.
+// still starting. An ingress in front of it may hide the route that states it. The response also shows
+// whether a configured address is a tunnel.
 func (c *Client) fetchClusterID(ctx context.Context, base url.URL) (id string, stated bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
 	defer cancel()
 	var node struct {
 		ClusterID *string `json:"cluster_id"`
+		OwnPorts
 	}
 	res, err := c.exchange(ctx, base, request{method: http.MethodGet, path: "/v1/discovery"})
 	if err == nil && res.location == nil {
 		err = res.decodeInto(&node)
+	}
+	if c.isConfigured(base) && node.IsTunnel(&base) {
+		c.mu.Lock()
+		c.usesTunnel = true
+		c.mu.Unlock()
 	}
 	problem, answered := errors.AsType[*Problem](err)
 	switch {

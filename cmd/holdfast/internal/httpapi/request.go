@@ -168,8 +168,12 @@ var errClearTextElsewhere = errors.New("as it would send the auth token in clear
 
 // whyNotAllowed explains why requests may not be sent to base.
 func (c *Client) whyNotAllowed(base url.URL) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	hasHTTP := slices.ContainsFunc(c.cfg.Bases, func(configured *url.URL) bool { return configured.Scheme == "http" })
 	switch {
+	case c.isBehindTunnelLocked(base):
+		return fmt.Errorf("%w: if it is right, add it to the addresses", connenv.ErrBehindTunnel)
 	case c.isTLSDowngrade(base) && hasHTTP:
 		return errClearTextElsewhere
 	case c.isTLSDowngrade(base):

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"holdfast/internal/base/membership"
+	"holdfast/internal/clientside/connenv"
 )
 
 // Survey holds the cluster views of all nodes that responded.
@@ -60,7 +61,9 @@ func (s *Survey) CertificateErrorOf(node *membership.Peer) error {
 }
 
 // isUnusable reports whether err is due to an address or the client's settings, and not to the node.
-func isUnusable(err error) bool { return isOtherCluster(err) || errors.Is(err, errClearTextElsewhere) }
+func isUnusable(err error) bool {
+	return isOtherCluster(err) || errors.Is(err, errClearTextElsewhere) || errors.Is(err, connenv.ErrBehindTunnel)
+}
 
 // Explain adds to err the failures at unusable addresses.
 func (s *Survey) Explain(err error) error {

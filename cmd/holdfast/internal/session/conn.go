@@ -31,6 +31,7 @@ type Config struct {
 	Owner     string        // owner label shown with this connection's locks
 	Software  string        // client name and version
 	Timeout   time.Duration // total for the dial, the TLS handshake and the hello
+	Options   wire.Options  // of the hello
 	// Dial, if not nil, replaces the default dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
@@ -126,7 +127,7 @@ func handshakeTLS(ctx context.Context, nc net.Conn, host string, cfg *tls.Config
 
 func (c *Conn) exchangeHello(cfg Config, secure bool) error {
 	hello := wire.Request{
-		Op: wire.OpHello, ID: wire.HelloID, Version: wire.Version,
+		Op: wire.OpHello, ID: wire.HelloID, Version: wire.Version, Options: cfg.Options,
 		Auth: []byte(cfg.AuthToken), Owner: []byte(cfg.Owner), Software: []byte(cfg.Software),
 	}
 	if err := hello.Check(); err != nil {

@@ -43,7 +43,7 @@ func TestSecretsAtFoundAddresses(t *testing.T) {
 		{"ls --tls --addr=", c.active.NativeAddr, c.active.HTTPAddr, c.activeHTTP},
 	} {
 		t.Run(test.command, func(t *testing.T) {
-			given, found := startFront(t, "127.0.0.1:0", pair, dialPlain(test.given)), startFront(t, test.foundAt, pair, dialPlain(test.found))
+			given, found := c.startAdvertisedFront(t, test.given, pair), startFront(t, test.foundAt, pair, dialPlain(test.found))
 			runCLI(t, env, strings.Fields(test.command+given.addr)...)
 			given.expectSecrets(t, clientToken)
 			found.expectSecrets(t, clientToken)

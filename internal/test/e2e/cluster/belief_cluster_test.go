@@ -28,6 +28,8 @@ type relayedCluster struct {
 	holds  *holdRecorder
 
 	probes, jobs []string // by their names in holds.grants
+
+	advertised *relay // nil unless the route needs redirects
 }
 
 func startRelayedCluster(t *testing.T, rnd *rand.Rand, d draws) *relayedCluster {
@@ -79,9 +81,9 @@ func (c *relayedCluster) advertiseRelay() {
 		c.setEnvEverywhere("HOLDFAST_ADVERTISE_NATIVE", harness.ReserveHost(c.t)+":17619")
 		return
 	}
-	r := c.addRelay(nativePort)
+	c.advertised = c.addRelay(nativePort)
 	for i, n := range c.nodes {
-		n.setEnv("HOLDFAST_ADVERTISE_NATIVE", r.addrs[i])
+		n.setEnv("HOLDFAST_ADVERTISE_NATIVE", c.advertised.addrs[i])
 	}
 }
 

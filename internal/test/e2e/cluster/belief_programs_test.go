@@ -75,8 +75,12 @@ func (c *relayedCluster) startJob(rounds int, sharedAndSlots string, keyAndFlags
 		[]string{"--", "sh", "-c", sigtermIgnoringJob, fmt.Sprint(rounds), sharedAndSlots})...)
 }
 
-// jobAddrs returns a value for --addr, with a new relay.
+// jobAddrs returns a value for --addr, with a new relay. Through that the CLI would follow no redirect
+// with an auth token, so it then gets the advertised one.
 func (c *relayedCluster) jobAddrs() string {
+	if !c.draws.on("tunnel") && c.advertised != nil && c.draws["auth"] != "" {
+		return strings.Join(c.routeThrough(c.advertised), ",")
+	}
 	if !c.draws.on("tunnel") {
 		return strings.Join(c.routeThrough(c.addRelay(nativePort)), ",")
 	}
