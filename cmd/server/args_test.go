@@ -17,6 +17,7 @@ func TestFlags(t *testing.T) {
 		code   int
 		output string
 	}{
+		"--auto-reload":                   {exitOK, `^HOLDFAST_`},
 		"--default-lease 45 --preempt no": {exitOK, `(?s)PREEMPT +false +flag.*DEFAULT_LEASE +45s +flag`},
 		"--preempt --max-keys 1":          {exitOK, `(?s)PREEMPT +true +flag.*MAX_KEYS +1 +flag`},
 		"--auth-token=hunter2-hunter2":    {exitUsage, `^holdfastd: unknown flag: --auth-token; use --auth-token-file`},
@@ -54,7 +55,7 @@ func TestCheckEnv(t *testing.T) {
 
 func TestByteOrderMarkDoesNotDisableAuth(t *testing.T) {
 	d := startProcess(t, "\ufeffHOLDFAST_AUTH_TOKEN=correct-horse-battery\r", "HOLDFAST_PORT=8000")
-	if status, _ := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?key=job"); status != http.StatusUnauthorized {
+	if status, _ := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?lease=30&key=job"); status != http.StatusUnauthorized {
 		t.Errorf("status %d without a token", status)
 	}
 	harness.Dial(t, d.nativeAddr, "correct-horse-battery").MustAcquire("job", time.Minute)

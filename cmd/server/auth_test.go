@@ -68,11 +68,11 @@ var acquireByTransport = map[string]func(t *testing.T, d *testDaemon, token, key
 		return string(c.Do(wire.Request{Op: wire.OpAcquire, Key: []byte(key), LeaseMS: 60_000}).Message)
 	},
 	"HTTP": func(t *testing.T, d *testDaemon, token, key string) string {
-		status, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?key="+url.QueryEscape(key), "X-Holdfast-Auth: "+token)
+		status, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?lease=30&key="+url.QueryEscape(key), "X-Holdfast-Auth: "+token)
 		return problemDetail(t, status, []byte(body))
 	},
 	"WebSocket": func(t *testing.T, d *testDaemon, token, key string) string {
-		return exchangeWebSocketMessage(t, d, token, `{"op":"acquire","id":1,"key":"`+key+`"}`)
+		return exchangeWebSocketMessage(t, d, token, `{"op":"acquire","lease":30,"id":1,"key":"`+key+`"}`)
 	},
 }
 
@@ -261,7 +261,7 @@ func TestDashboardSignIn(t *testing.T) {
 		http.DefaultClient.CloseIdleConnections()
 	}
 	// A cross-site request cannot use the cookie.
-	req, _ = http.NewRequest("POST", home+"/v1/acquire?key=k", nil)
+	req, _ = http.NewRequest("POST", home+"/v1/acquire?lease=30&key=k", nil)
 	req.Header.Set("Origin", "http://attacker.test")
 	if resp, err := browser.Do(req); err != nil || resp.StatusCode != 403 {
 		t.Errorf("a foreign page: %v, %v", resp, err)
@@ -316,21 +316,19 @@ func TestRevokedTokenLosesAccess(t *testing.T) {
 	ann.MustAcquire("hers", time.Minute)
 }
 
-// With HOLDFAST_AUTO_RELOAD a revocation needs no signal, and without it nothing changes.
-func TestAutoReload(t *testing.T) {
+// A revocation needs no signal.
+func TestChangedTokensFileIsReloaded(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	f := newTokensFile(t)
-	off := startProcess(t, "HOLDFAST_TOKENS_FILE="+f.path) // starts first, so it would reload first
-	on := startProcess(t, "HOLDFAST_TOKENS_FILE="+f.path, "HOLDFAST_AUTO_RELOAD=true")
-	old := harness.Dial(t, on.nativeAddr, f.secrets["old"])
+	d := startProcess(t, "HOLDFAST_TOKENS_FILE="+f.path)
+	old := harness.Dial(t, d.nativeAddr, f.secrets["old"])
 	delete(f.lines, "old")
 	f.write(t)
-	on.awaitLog(t, "tokens reloaded")
+	d.awaitLog(t, "tokens reloaded")
 	if r := old.Read(); r.Code != wire.CodeUnauthenticated || !strings.Contains(string(r.Message), "revoked") {
 		t.Errorf("the native connection got %+v", r)
 	}
-	harness.Dial(t, off.nativeAddr, f.secrets["old"]).MustAcquire("k", time.Minute)
 }
 
 // An address that tries many wrong tokens is locked out on every transport, except for tokens that

@@ -70,7 +70,7 @@ func TestTokenMarkOnFullDisk(t *testing.T) {
 	if !strings.Contains(line["err"].(string), "no space left on device") {
 		t.Errorf("logged %v", line)
 	}
-	if status, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?key=other"); status != http.StatusOK {
+	if status, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?lease=30&key=other"); status != http.StatusOK {
 		t.Errorf("HTTP responded with %d %s", status, body)
 	}
 	acquire(d)
@@ -141,7 +141,7 @@ func TestFullDiskWithJournalAlways(t *testing.T) {
 		granted[key] = r.Token
 	}
 	d.awaitLog(t, "the journal cannot be written: switching over, or refusing requests until it can")
-	if status, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?key=other"); status != http.StatusServiceUnavailable || !strings.Contains(body, "no space left on device") {
+	if status, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?lease=30&key=other"); status != http.StatusServiceUnavailable || !strings.Contains(body, "no space left on device") {
 		t.Errorf("HTTP responded with %d %s", status, body)
 	}
 	if err := os.Remove(filler); err != nil {

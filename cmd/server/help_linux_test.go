@@ -41,7 +41,7 @@ func TestHelpExamples(t *testing.T) {
 			}
 		})
 		harness.Poll(t, "a grant at "+url, func() bool {
-			status, _, _ := tryHTTPRequest(t, "POST", url+"/v1/acquire?key=job&shared=true")
+			status, _, _ := tryHTTPRequest(t, "POST", url+"/v1/acquire?lease=30&key=job&shared=true")
 			return status == http.StatusOK
 		})
 		if err := syscall.Kill(-cmd.Process.Pid, syscall.SIGINT); err != nil {

@@ -44,24 +44,24 @@ var limitCases = map[string]limitCase{
 	"HOLDFAST_MAX_KEYS": {"1", "keys", func(t *testing.T, d *testDaemon) []string {
 		c := harness.Dial(t, d.nativeAddr, "")
 		c.MustAcquire("a", time.Minute)
-		return []string{c.MustBeRefused(acquireRequest("b")), refusedHTTPAcquire(t, d, "key=b")}
+		return []string{c.MustBeRefused(acquireRequest("b")), refusedHTTPAcquire(t, d, "lease=30&key=b")}
 	}},
 	"HOLDFAST_MAX_KEY_BYTES": {"1KiB", "key_bytes", func(t *testing.T, d *testDaemon) []string {
 		c, long := harness.Dial(t, d.nativeAddr, ""), strings.Repeat("k", 600)
 		c.MustAcquire(long, time.Minute)
-		return []string{c.MustBeRefused(acquireRequest("b" + long)), refusedHTTPAcquire(t, d, "key=b"+long)}
+		return []string{c.MustBeRefused(acquireRequest("b" + long)), refusedHTTPAcquire(t, d, "lease=30&key=b"+long)}
 	}},
 	"HOLDFAST_MAX_HOLDERS": {"1", "all_holders", func(t *testing.T, d *testDaemon) []string {
 		c, r := harness.Dial(t, d.nativeAddr, ""), acquireRequest("a")
 		r.Flags |= wire.FlagShared
 		c.Do(r)
-		return []string{c.MustBeRefused(r), refusedHTTPAcquire(t, d, "key=a&shared=true"), refusedWebSocketAcquire(t, d, "b")}
+		return []string{c.MustBeRefused(r), refusedHTTPAcquire(t, d, "lease=30&key=a&shared=true"), refusedWebSocketAcquire(t, d, "b")}
 	}},
 	"HOLDFAST_MAX_OWNER_BYTES": {"1KiB", "owner_bytes", func(t *testing.T, d *testDaemon) []string {
 		for _, key := range []string{"a", "b"} {
-			httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?key="+key+"&owner="+strings.Repeat(key, 255))
+			httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?lease=30&key="+key+"&owner="+strings.Repeat(key, 255))
 		}
-		return []string{harness.Dial(t, d.nativeAddr, "").MustBeRefused(acquireRequest("c")), refusedHTTPAcquire(t, d, "key=c")}
+		return []string{harness.Dial(t, d.nativeAddr, "").MustBeRefused(acquireRequest("c")), refusedHTTPAcquire(t, d, "lease=30&key=c")}
 	}},
 	"HOLDFAST_MAX_WAITERS":         {"1", "waiters", exceedWaiterLimit},
 	"HOLDFAST_MAX_WAITERS_PER_KEY": {"1", "waiters_per_key", exceedWaiterLimit},
@@ -180,7 +180,7 @@ func exceedWaiterLimit(t *testing.T, d *testDaemon) []string {
 	c := harness.Dial(t, d.nativeAddr, "")
 	c.MustAcquire("a", time.Minute)
 	c.Send(acquireRequest("a"))
-	return []string{c.MustBeRefused(acquireRequest("a")), refusedHTTPAcquire(t, d, "key=a")}
+	return []string{c.MustBeRefused(acquireRequest("a")), refusedHTTPAcquire(t, d, "lease=30&key=a")}
 }
 
 // refusedWebSocketAcquire sends two acquires of key over a WebSocket, and returns the first error
@@ -199,7 +199,7 @@ func refusedWebSocketAcquire(t *testing.T, d *testDaemon, key string) string {
 	}
 	defer ws.CloseNow()
 	for id := range 2 {
-		if err := ws.Write(ctx, websocket.MessageText, fmt.Appendf(nil, `{"op":"acquire","id":%d,"key":%q}`, id+1, key)); err != nil {
+		if err := ws.Write(ctx, websocket.MessageText, fmt.Appendf(nil, `{"op":"acquire","lease":30,"id":%d,"key":%q}`, id+1, key)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -224,7 +224,7 @@ func exceedRequestRate(t *testing.T, d *testDaemon) (messages []string) {
 		}
 	}
 	for i := 0; len(messages) == 1; i++ {
-		if status, body := httpRequest(t, "POST", fmt.Sprintf("http://%s/v1/acquire?key=http-%d", d.httpAddr, i)); status == http.StatusTooManyRequests {
+		if status, body := httpRequest(t, "POST", fmt.Sprintf("http://%s/v1/acquire?lease=30&key=http-%d", d.httpAddr, i)); status == http.StatusTooManyRequests {
 			messages = append(messages, body)
 		}
 	}
@@ -338,7 +338,7 @@ func TestBurstAtTheConnectionLimit(t *testing.T) {
 		}
 		for i, nc := range burst {
 			nc.SetDeadline(time.Now().Add(harness.Timeout))
-			io.WriteString(nc, "POST /v1/acquire?key=k HTTP/1.1\r\nHost: localhost\r\n\r\n")
+			io.WriteString(nc, "POST /v1/acquire?lease=30&key=k HTTP/1.1\r\nHost: localhost\r\n\r\n")
 			if got, err := io.ReadAll(nc); !regexp.MustCompile(`(?s)^HTTP/1.1 503 .*Retry-After.*HOLDFAST_MAX_CONNECTIONS`).Match(got) {
 				t.Fatalf("%s descriptors: connection %d got %q, %v", descriptors, i, got, err)
 			}

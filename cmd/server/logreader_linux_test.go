@@ -65,7 +65,7 @@ func (d *testDaemon) forceReleases(t *testing.T, n int, header ...string) {
 	for i := range n {
 		key := fmt.Sprint(strings.Repeat("k", 1000), i)
 		var grant struct{ Token uint64 }
-		_, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?key="+key, header...)
+		_, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?lease=30&key="+key, header...)
 		json.Unmarshal([]byte(body), &grant)
 		status, body := httpRequest(t, "POST", fmt.Sprintf("http://%s/v1/admin/force-release?key=%s&token=%d&reason=incident", d.httpAddr, key, grant.Token), header...)
 		if status != http.StatusOK {

@@ -67,7 +67,7 @@ func TestReloadCommand(t *testing.T) {
 
 	write("TOKENS_FILE", "")
 	expect("", "0", env...)
-	if code, _ := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?key=k", "X-Holdfast-Auth: "+limited); code != 401 {
+	if code, _ := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?lease=30&key=k", "X-Holdfast-Auth: "+limited); code != 401 {
 		t.Errorf("a revoked token gets %d right after the reload", code)
 	}
 }

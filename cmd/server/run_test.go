@@ -26,7 +26,7 @@ func TestBothPortsServeOneTable(t *testing.T) {
 	c := harness.Dial(t, d.nativeAddr, "")
 	token := c.MustAcquire("job", time.Minute)
 
-	status, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?key=job&try=1")
+	status, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?lease=30&key=job&try=1")
 	if status != http.StatusConflict || !strings.Contains(body, "not-granted") {
 		t.Errorf("a key held over TCP got the response %d %s over HTTP", status, body)
 	}
@@ -178,7 +178,7 @@ func TestGracefulStopAnswersWaiters(t *testing.T) {
 	polls := make(chan answer, waiters)
 	for range waiters {
 		go func() {
-			status, body, err := tryHTTPRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?key=job&wait=40&poll=40")
+			status, body, err := tryHTTPRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?lease=30&key=job&wait=40&poll=40")
 			polls <- answer{status, body, err}
 		}()
 	}
@@ -239,7 +239,7 @@ func TestDrainDelay(t *testing.T) {
 	})
 	c.MustAcquire("job", time.Minute)
 	harness.Dial(t, d.nativeAddr, "").MustAcquire("another", time.Minute)
-	if status, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?key=third"); status != http.StatusOK {
+	if status, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?lease=30&key=third"); status != http.StatusOK {
 		t.Errorf("while draining HTTP responded with %d %s", status, body)
 	}
 	if status, _ := httpRequest(t, "GET", "http://"+d.httpAddr+"/livez"); status != http.StatusOK {

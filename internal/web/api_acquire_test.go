@@ -168,7 +168,7 @@ func TestInheritedWaitEndsOnTime(t *testing.T) {
 				inherited.Do([]locks.Command{{Op: locks.OpAcquire, Key: []byte("k"), Wait: c.firstWait, Ticket: locks.Ticket{15: 1}}})
 				time.Sleep(7 * time.Second)
 				inherited.Close()
-				poll := postRequest(fmt.Sprintf("/v1/acquire?key=k&poll=0.5&ticket=%032d%s", 1, c.query))
+				poll := postRequest(fmt.Sprintf("/v1/acquire?lease=30&key=k&poll=0.5&ticket=%032d%s", 1, c.query))
 				p.requestAndExpect(poll, "202 ")
 				time.Sleep(time.Second)
 				p.requestAndExpect(poll, c.want)
@@ -185,7 +185,7 @@ func TestRepeatedUnlimitedWaitGetsNoDeadline(t *testing.T) {
 		defer p.shutdown()
 		p.newAcquirer()("holder", "k", 0)
 		ticket := locks.Ticket{15: 1}
-		poll := postRequest(fmt.Sprintf("/v1/acquire?key=k&poll=0.5&ticket=%032d", 1))
+		poll := postRequest(fmt.Sprintf("/v1/acquire?lease=30&key=k&poll=0.5&ticket=%032d", 1))
 		p.requestAndExpect(poll, "202 ")
 		p.requestAndExpect(poll, "202 ")
 		p.server.runCommand(nil, locks.Origin{}, locks.Command{Op: locks.OpCancelTicket, Key: []byte("k"), Ticket: ticket})

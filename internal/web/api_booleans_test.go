@@ -47,7 +47,7 @@ func TestBooleanSpellings(t *testing.T) {
 				{contentType: "application/json", body: `{"shared": ` + literal + `}`},
 			} {
 				keys++
-				send("POST", fmt.Sprint("/v1/acquire?key=", keys, request.query), request.contentType, request.body)
+				send("POST", fmt.Sprint("/v1/acquire?lease=30&key=", keys, request.query), request.contentType, request.body)
 				if got := send("GET", fmt.Sprint("/v1/lock?key=", keys), "", ""); strings.Contains(got, `"mode":"shared"`) != want {
 					t.Errorf("%+v: %s", request, got)
 				}

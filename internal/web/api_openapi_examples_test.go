@@ -106,7 +106,7 @@ func checkExample(t *testing.T, path, mediaType string, fields map[string]any, r
 		t.Errorf("%v: got %v, want %s", fields, got, refusal)
 	}
 	fields = maps.Clone(fields)
-	acquire := map[string]any{"key": fields["key"], "poll": 0}
+	acquire := map[string]any{"key": fields["key"], "lease": 30, "poll": 0}
 	switch {
 	case fields["token"] != nil:
 		fields["token"] = post(acquirePath, acquire, http.StatusOK)["token"]

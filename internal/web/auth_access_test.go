@@ -30,7 +30,7 @@ func TestWaitingAcquireLosesItsRights(t *testing.T) {
 				p := newPipeServer(t, Config{Auth: guard})
 				defer p.shutdown()
 				p.server.runCommand(nil, locks.Origin{}, locks.Command{Op: locks.OpAcquire, Key: []byte("k"), Lease: time.Second})
-				waiter := p.dial("POST /v1/acquire?key=k" + c.query + " HTTP/1.1\r\nHost: localhost\r\nX-Holdfast-Auth: s3cret\r\n\r\n")
+				waiter := p.dial("POST /v1/acquire?lease=30&key=k" + c.query + " HTTP/1.1\r\nHost: localhost\r\nX-Holdfast-Auth: s3cret\r\n\r\n")
 				if p.waiterCount() != 1 {
 					t.Fatal("the acquire is not queued")
 				}

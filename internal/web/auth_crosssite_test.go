@@ -81,7 +81,7 @@ func TestNoGETChangesAnything(t *testing.T) {
 			}
 		}
 	}
-	if b.send("POST", "/v1/acquire", url.Values{"key": {"free"}}); b.state() == before {
+	if b.send("POST", "/v1/acquire", url.Values{"key": {"free"}, "lease": {"30"}}); b.state() == before {
 		t.Error("a POST has no effect either")
 	}
 }

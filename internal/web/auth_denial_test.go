@@ -67,7 +67,7 @@ var routeDenials = map[string][]denialCase{
 	"GET /v1/holders":        {{"key=k", nonReadersOfKey}, {"key=k&own=1", unauthenticatedCallers + " tenant"}},
 	"GET /v1/similar-owners": {{"name=x", nonReaders}},
 
-	"POST /v1/acquire":             {{"key=k&try=1", unauthenticatedCallers + " reader tenant"}, {"key=k&ticket=TICKET", allCallers}},
+	"POST /v1/acquire":             {{"key=k&lease=30&try=1", unauthenticatedCallers + " reader tenant"}, {"key=k&lease=30&ticket=TICKET", allCallers}},
 	"POST /v1/release":             {{"key=k&token=TOKEN", allCallers}},
 	"POST /v1/extend":              {{"key=k&token=TOKEN", allCallers}},
 	"POST /v1/cancel":              {{"key=k&ticket=TICKET", allCallers}},
@@ -96,7 +96,7 @@ var routeDenials = map[string][]denialCase{
 }
 
 var socketDenials = map[string][]denialCase{
-	"acquire": {{`,"key":"k","try":true`, unauthenticatedCallers + " reader tenant"}, {`,"key":"k","ticket":"TICKET"`, allCallers}},
+	"acquire": {{`,"key":"k","lease":30,"try":true`, unauthenticatedCallers + " reader tenant"}, {`,"key":"k","lease":30,"ticket":"TICKET"`, allCallers}},
 	"release": {{`,"key":"k","token":TOKEN`, allCallers}},
 	"extend":  {{`,"key":"k","token":TOKEN`, allCallers}},
 	"cancel":  {{`,"target":9`, unauthenticatedCallers}},

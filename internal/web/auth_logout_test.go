@@ -140,7 +140,7 @@ func TestWatcherClosedWhenReadScopeIsLost(t *testing.T) {
 			webtest.Send(t, ws, "%s", op)
 			return ws
 		}
-		watcher, locker := open(`{"op":"watch","types":["role"]}`), open(`{"op":"acquire","id":1,"key":"k"}`)
+		watcher, locker := open(`{"op":"watch","types":["role"]}`), open(`{"op":"acquire","lease":30,"id":1,"key":"k"}`)
 		defer watcher.CloseNow()
 		defer locker.CloseNow()
 		synctest.Wait()

@@ -101,7 +101,7 @@ func TestAuthenticationFailures(t *testing.T) {
 		expectHeader(t, s.expect(newRequest("GET", "/v1/node"), 401, "this node requires an auth token"), "WWW-Authenticate", bearerChallenge)
 		s.expectLog(failed + `"no auth token or valid cookie was sent"`)
 
-		s.expect(newRequest("POST", "/v1/acquire?key=k", "Cookie", cookie), 403, `lacks the \"lock\" scope`)
+		s.expect(newRequest("POST", "/v1/acquire?lease=30&key=k", "Cookie", cookie), 403, `lacks the \"lock\" scope`)
 		s.expectLog(`msg="not allowed" event=auth identity=alice remote=192.0.2.1:1234 path=/v1/acquire err="auth token \"alice\" lacks the \"lock\" scope"`)
 
 		for i := range 20 { // a cookie does not make up for a wrong token

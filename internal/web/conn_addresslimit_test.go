@@ -112,11 +112,11 @@ func TestRelayedRequestsCountForTheirClient(t *testing.T) {
 					waiters = append(waiters, p.dialFrom(relayAddr))
 				}
 				for i, c := range waiters {
-					sendClaiming(c, tt.claim, "/v1/acquire?key=k&wait=10", fmt.Sprint("192.0.2.", i))
+					sendClaiming(c, tt.claim, "/v1/acquire?lease=30&key=k&wait=10", fmt.Sprint("192.0.2.", i))
 				}
-				p.wantResponse(sendClaiming(p.dialFrom(relayAddr), tt.claim, "/v1/acquire?key=a", "192.0.2.200"), "200 ")
-				p.wantResponse(sendClaiming(holder, tt.claim, "/v1/acquire?key=b", "192.0.2.201"), "200 ")
-				p.wantResponse(sendClaiming(holder, tt.claim, "/v1/acquire?key=c", "192.0.2.1"), addressLimitResponse)
+				p.wantResponse(sendClaiming(p.dialFrom(relayAddr), tt.claim, "/v1/acquire?lease=30&key=a", "192.0.2.200"), "200 ")
+				p.wantResponse(sendClaiming(holder, tt.claim, "/v1/acquire?lease=30&key=b", "192.0.2.201"), "200 ")
+				p.wantResponse(sendClaiming(holder, tt.claim, "/v1/acquire?lease=30&key=c", "192.0.2.1"), addressLimitResponse)
 				for _, c := range waiters {
 					p.wantResponse(c, "409 ")
 				}
@@ -134,7 +134,7 @@ func TestRelayedRequestLeavesThePeerReserve(t *testing.T) {
 		p.wantResponse(sendClaiming(p.dialFrom(relayAddr), signed, "/v1/acquire?key=k&lease=60", "192.0.2.200"), "200 ")
 		var waiters []*rawClient
 		for i := range 2 * peerReserveSize {
-			waiters = append(waiters, sendClaiming(p.dialFrom(relayAddr), signed, "/v1/acquire?key=k&wait=4", fmt.Sprint("192.0.2.", i)))
+			waiters = append(waiters, sendClaiming(p.dialFrom(relayAddr), signed, "/v1/acquire?lease=30&key=k&wait=4", fmt.Sprint("192.0.2.", i)))
 		}
 		for _, c := range waiters {
 			p.wantResponse(c, "409 ")
@@ -158,8 +158,8 @@ func TestOnlyRelaysClaimAddresses(t *testing.T) {
 					io.WriteString(first, clientRequest)
 					p.wantResponse(first, "200 ")
 				}
-				p.wantResponse(sendClaiming(p.dialFrom(relayAddr), forwardedFor, "/v1/acquire?key=k", "192.0.2.1"), addressLimitResponse)
-				forged := sendClaiming(p.dialFrom(relayAddr), signedBy("not-the-cluster-secret"), "/v1/acquire?key=k", "192.0.2.1")
+				p.wantResponse(sendClaiming(p.dialFrom(relayAddr), forwardedFor, "/v1/acquire?lease=30&key=k", "192.0.2.1"), addressLimitResponse)
+				forged := sendClaiming(p.dialFrom(relayAddr), signedBy("not-the-cluster-secret"), "/v1/acquire?lease=30&key=k", "192.0.2.1")
 				p.wantResponse(forged, "401 ")
 				forged.SetReadDeadline(time.Now().Add(time.Second))
 				if _, err := io.ReadAll(forged.reader); err != nil {
@@ -190,7 +190,7 @@ func TestLimitsSpareARelayedHolder(t *testing.T) {
 				p.dialFrom(netip.MustParseAddr(client))
 				p.dialFrom(relayAddr)
 				for target, want := range map[string]string{
-					"/v1/acquire?key=k":                                        connLimitPrefix,
+					"/v1/acquire?lease=30&key=k":                               connLimitPrefix,
 					"/v1/extend?key=k&token=8":                                 `409 {"type":"/problems/not-holder"`,
 					"/v1/release?key=k&token=8":                                `409 {"type":"/problems/not-holder"`,
 					"/v1/cancel?key=k&ticket=0123456789abcdef0123456789abcdef": `404 {"type":"/problems/no-such-ticket"`,
@@ -274,7 +274,7 @@ func TestProbesPassAtTheConnectionLimits(t *testing.T) {
 				}
 				for request, want := range map[string]string{
 					"GET /livez": "200 ", "GET /locks/livez": "200 ", "GET /readyz": "200 ", "GET /healthz/": "200 ", "GET /active": "200 ",
-					"GET /metrics": connLimitPrefix, "GET /locks/v1/node": connLimitPrefix, "POST /locks/v1/acquire?key=k": connLimitPrefix,
+					"GET /metrics": connLimitPrefix, "GET /locks/v1/node": connLimitPrefix, "POST /locks/v1/acquire?lease=30&key=k": connLimitPrefix,
 					"POST /livez": connLimitPrefix,
 				} {
 					c := p.dialFrom(relayAddr)

@@ -49,7 +49,7 @@ func (p *pipeServer) getJSON(target string, into any) int {
 }
 
 func TestRequestsCountTowardsTheBufferLimit(t *testing.T) {
-	waiter := strings.TrimSuffix(postRequest("/v1/acquire?key=k"), "\r\n")
+	waiter := strings.TrimSuffix(postRequest("/v1/acquire?lease=30&key=k"), "\r\n")
 	for name, c := range map[string]struct {
 		request string
 		evicted bool
@@ -59,7 +59,7 @@ func TestRequestsCountTowardsTheBufferLimit(t *testing.T) {
 		"incomplete body":        {fmt.Sprintf(acquireWithBodyFormat, 60_000, strings.Repeat(" ", 50_000)), true},
 		"large header":           {waiter + strings.Repeat("A: b\r\n", 1000) + "\r\n", true},
 		"incomplete header":      {waiter + strings.Repeat("A: b\r\n", 1000), true},
-		"waiter with a long key": {postRequest("/v1/acquire?key=" + fmt.Sprintf("%01000d", 0)), false},
+		"waiter with a long key": {postRequest("/v1/acquire?lease=30&key=" + fmt.Sprintf("%01000d", 0)), false},
 		"usual waiter":           {waiter + "\r\n", false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -116,7 +116,7 @@ func TestConcurrentViewsAreLimited(t *testing.T) {
 		send(getRequest("/v1/locks"), `"limit":"views","setting":"HOLDFAST_MAX_BUFFER_BYTES"`)
 		send(getRequest("/ui/locks"), "429 ")
 		send(getRequest("/v1/node"), "200 ")
-		send(postRequest("/v1/acquire?key=k"), "granted")
+		send(postRequest("/v1/acquire?lease=30&key=k"), "granted")
 		if n := p.server.node.Metrics().Transports.Limited[node.LimitViews]; n != 2 {
 			t.Errorf("%d refusals are counted", n)
 		}
@@ -194,7 +194,7 @@ func TestWaitDeadlinesAreLimited(t *testing.T) {
 		defer p.shutdown()
 		p.newAcquirer()("", "k", 0)
 		for i := range 10 {
-			c := p.dial(postRequest(fmt.Sprintf("/v1/acquire?key=k&wait=0.01&poll=0&ticket=%032d", i+1)))
+			c := p.dial(postRequest(fmt.Sprintf("/v1/acquire?lease=30&key=k&wait=0.01&poll=0&ticket=%032d", i+1)))
 			p.wantResponse(c, "202 ")
 			c.Close()
 			time.Sleep(20 * time.Millisecond)

@@ -115,7 +115,7 @@ func TestPeerAcceptedAtConnectionLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, _ := newClusterPipeServer(t, 0)
 		defer p.shutdown()
-		for _, request := range []string{getRequest("/v1/node"), postRequest("/v1/acquire?key=k"), "GET /nope HTTP/1.1\r\nHost: localhost\r\n\r\n"} {
+		for _, request := range []string{getRequest("/v1/node"), postRequest("/v1/acquire?lease=30&key=k"), "GET /nope HTTP/1.1\r\nHost: localhost\r\n\r\n"} {
 			c := p.dial(request)
 			p.wantResponse(c, "503 {\"type\":\"/problems/unavailable\"")
 			p.wantResponse(c, "EOF")

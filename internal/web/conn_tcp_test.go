@@ -168,7 +168,7 @@ func TestHalfClosedWhileWaiting(t *testing.T) {
 	holder.Do([]locks.Command{{Op: locks.OpAcquire, Key: key}})
 	replies.expect(t, locks.Granted)
 	for _, ticket := range []string{"", "&ticket=0000000000000000000000000000000a"} {
-		waiter := p.dial(postRequest("/v1/acquire?key=k" + ticket))
+		waiter := p.dial(postRequest("/v1/acquire?lease=30&key=k" + ticket))
 		if err := waiter.CloseWrite(); err != nil {
 			t.Fatal(err)
 		}
@@ -212,10 +212,10 @@ func TestHugeBody(t *testing.T) {
 // make a client that is still sending lose it.
 func TestEarlyResponseIsNotReset(t *testing.T) {
 	p := newTCPServer(t)
-	p.wantCleanClose("POST /v1/acquire?key="+strings.Repeat("k", 4*maxHeaderBytes)+" HTTP/1.1\r\nHost: localhost\r\n\r\n", "431")
+	p.wantCleanClose("POST /v1/acquire?lease=30&key="+strings.Repeat("k", 4*maxHeaderBytes)+" HTTP/1.1\r\nHost: localhost\r\n\r\n", "431")
 	p.wantCleanClose("POST /v1/acquire HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 999999\r\n\r\n"+
 		strings.Repeat(" ", 2*params.MaxBytes), "413")
-	newTCPServerAtLimit(t, node.LimitConnections).wantCleanClose(postRequest("/v1/acquire?key=k"), "503")
+	newTCPServerAtLimit(t, node.LimitConnections).wantCleanClose(postRequest("/v1/acquire?lease=30&key=k"), "503")
 }
 
 // wantCleanClose sends request, reads until EOF, and checks the response's status.

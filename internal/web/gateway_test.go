@@ -72,7 +72,7 @@ func TestOriginsMatchAsBrowsersWriteThem(t *testing.T) {
 		{"https://app.test", "localhost:443", "https://localhost", 403},
 		{"https://app.test", "localhost:7621", "http://localhost", 403},
 	} {
-		r := httptest.NewRequest("POST", "http://"+c.host+"/v1/acquire?key=k", nil)
+		r := httptest.NewRequest("POST", "http://"+c.host+"/v1/acquire?lease=30&key=k", nil)
 		r.Header.Set("Origin", c.origin)
 		rec := httptest.NewRecorder()
 		s := newServer(t, Config{TrustedOrigins: []string{c.trusted}}, nil)
@@ -115,8 +115,8 @@ func TestBasePath(t *testing.T) {
 // Every URL on every page reachable from the overview is under the base path.
 func TestDashboardUnderBasePath(t *testing.T) {
 	s := newServer(t, Config{BasePath: "/a/b", UI: ui.Config{Mode: ui.Full}, Metrics: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}, nil)
-	serveRequest(s, "POST", "/a/b/v1/acquire?key=k", "")
-	serveRequest(s, "POST", "/a/b/v1/acquire?key=k&poll=0", "")
+	serveRequest(s, "POST", "/a/b/v1/acquire?lease=30&key=k", "")
+	serveRequest(s, "POST", "/a/b/v1/acquire?lease=30&key=k&poll=0", "")
 	address := regexp.MustCompile(`(href|src|action)="(?:http://[^/"]+)?([^"#]*)"`)
 	seen := map[string]bool{}
 	for todo := []string{"/a/b/"}; len(todo) > 0; todo = todo[1:] {
@@ -187,7 +187,7 @@ func TestMaxWait(t *testing.T) {
 			defer p.pipeServer.shutdown()
 			serveRequest(p.active.server, "POST", "/v1/acquire?key=k&lease=1h", "")
 			begin := time.Now()
-			got := p.dial("POST /v1/acquire?key=k" + c.query + " HTTP/1.1\r\nHost: localhost\r\nAccept: " + c.accept + "\r\n\r\n").readResponse()
+			got := p.dial("POST /v1/acquire?lease=30&key=k" + c.query + " HTTP/1.1\r\nHost: localhost\r\nAccept: " + c.accept + "\r\n\r\n").readResponse()
 			if took := time.Since(begin); took != c.seconds*time.Second || got[:3] != c.status || strings.Contains(got, "HOLDFAST_HTTP_MAX_WAIT") != c.hint {
 				t.Errorf("%+v: after %v: %s", c, took, got)
 			}

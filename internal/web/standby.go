@@ -69,7 +69,7 @@ type redirectBody struct {
 
 // redirectResponse returns a 307 to the active node, or a 503 if it has no usable address. A
 // request that was already forwarded also gets a 503, so that the client retries rather than takes
-// a second hop.
+// a second hop. So does one for plain text that could not be forwarded.
 func (s *Server) redirectResponse(r *http.Request, at node.ActiveNode) *reply.Response {
 	if _, forwarded := forwardedFrom(r); forwarded {
 		if at.Problem != "" && !at.Here {
@@ -81,13 +81,12 @@ func (s *Server) redirectResponse(r *http.Request, at node.ActiveNode) *reply.Re
 	if target == "" {
 		return reply.Fail(reply.NoActive, noActiveMessage(at))
 	}
+	if reply.WantsPlain(r) {
+		return reply.Fail(reply.NoActive, "this node cannot forward the request to the active node, "+at.Name+": retry there")
+	}
 	s.node.NoteRedirect()
 	location := target + s.cfg.BasePath + r.URL.RequestURI()
-	return (&reply.Response{
-		Status: http.StatusTemporaryRedirect,
-		Body:   redirectBody{"moved", at.Name, location},
-		Plain:  fmt.Sprintf("the active node is %s: follow the Location header (curl -L)", at.Name),
-	}).With("Location", location)
+	return (&reply.Response{Status: http.StatusTemporaryRedirect, Body: redirectBody{"moved", at.Name, location}}).With("Location", location)
 }
 
 // urlForClient returns the scheme and host at which r's client can reach another node, or "". It

@@ -22,7 +22,7 @@ func TestRedirectingStandbyForwardsForTrustedOrigins(t *testing.T) {
 		p := newForwardingPair(t, cfg, cfg)
 		defer p.shutdown()
 		p.server.cfg.Standby = Redirect
-		for _, request := range []string{"POST /v1/acquire?key=k", "GET /v1/lock?key=k", "HEAD /v1/lock?key=k"} {
+		for _, request := range []string{"POST /v1/acquire?lease=30&key=k", "GET /v1/lock?key=k", "HEAD /v1/lock?key=k"} {
 			method, target, _ := strings.Cut(request, " ")
 			if got := serveRequest(p.server, method, target, "").Code; got != http.StatusTemporaryRedirect {
 				t.Errorf("%s without an origin: status %d", request, got)
@@ -52,7 +52,7 @@ func TestWebSocketIsMovedToTheBasePathOfTheActiveNode(t *testing.T) {
 		}
 		defer ws.CloseNow()
 		p.server.node.BeginLeave()
-		if err := ws.Write(t.Context(), websocket.MessageText, []byte(`{"op":"acquire","id":1,"key":"k"}`)); err != nil {
+		if err := ws.Write(t.Context(), websocket.MessageText, []byte(`{"op":"acquire","lease":30,"id":1,"key":"k"}`)); err != nil {
 			t.Fatal(err)
 		}
 		if _, got, err := ws.Read(t.Context()); err != nil || !strings.Contains(string(got), `"http":"http://n2:7621/locks"`) {

@@ -74,9 +74,9 @@ func dialPeer(ctx context.Context, cfg *Config, addr string, secure bool) (net.C
 
 // shouldForward reports whether a standby proxies r instead of redirecting it. Given a cluster
 // secret, it always does for CORS requests, because a browser would follow a redirect with "Origin:
-// null".
+// null", and for plain text, because "curl -f" takes a redirect for success.
 func (s *Server) shouldForward(r *http.Request) bool {
-	return (s.cfg.Standby == Forward || s.allowsCORS(r)) && len(s.clusterSecrets()) > 0
+	return (s.cfg.Standby == Forward || s.allowsCORS(r) || reply.WantsPlain(r)) && len(s.clusterSecrets()) > 0
 }
 
 // forwardsAll reports whether this node is in mode Forward and may forward r.

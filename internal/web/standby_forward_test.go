@@ -115,13 +115,34 @@ func TestForward(t *testing.T) {
 	})
 }
 
+// "curl -f" takes a redirect for success, so a request for plain text never gets one.
+func TestPlainTextIsNeverRedirected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newForwardingPair(t, Config{}, Config{})
+		defer p.shutdown()
+		p.server.cfg.Standby = Redirect
+		for _, c := range []struct{ accept, want string }{
+			{"text/plain", "200 32000\n"}, {"text/plain", `409 "k" is held`},
+			{"*/*", "307 "}, {"application/json", "307 "}, {"application/json, text/plain, */*", "307 "},
+		} {
+			conn := p.dial("POST /v1/acquire?key=k&lease=30&try=1 HTTP/1.1\r\nHost: localhost\r\nAccept: " + c.accept + "\r\n\r\n")
+			p.wantResponse(conn, c.want)
+			conn.Close()
+		}
+		waiter := newRequest("POST", "/v1/acquire?key=k&lease=30", "Accept", "text/plain")
+		if res := p.server.errorResponse(waiter, "k", &locks.Reply{Code: locks.Moved}); res.Status != http.StatusServiceUnavailable {
+			t.Errorf("a waiter at a node that steps down gets %d", res.Status)
+		}
+	})
+}
+
 // A client that expects 100 Continue gets exactly one. Some clients would mistake a second one for
 // the final response.
 func TestForwardExpect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newForwardingPair(t, Config{}, Config{})
 		defer p.shutdown()
-		c := p.dial("POST /v1/acquire HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 11\r\nExpect: 100-continue\r\n\r\n")
+		c := p.dial("POST /v1/acquire?lease=30 HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 11\r\nExpect: 100-continue\r\n\r\n")
 		defer c.Close()
 		if got := readFullResponse(t, c); got != "100 Continue\n" {
 			t.Fatal(got)
@@ -159,7 +180,7 @@ func TestForwardedPoll(t *testing.T) {
 		defer holder.Close()
 		p.wantResponse(holder, "200 ")
 
-		body := `{"key":"k","poll":50}`
+		body := `{"key":"k","lease":30,"poll":50}`
 		poll := p.dial(fmt.Sprintf(acquireWithBodyFormat, len(body), body))
 		defer poll.Close()
 		begin := time.Now()
@@ -168,7 +189,7 @@ func TestForwardedPoll(t *testing.T) {
 			t.Errorf("held for %v", took)
 		}
 
-		leaver := p.dial(postRequest("/v1/acquire?key=k&owner=leaver"))
+		leaver := p.dial(postRequest("/v1/acquire?lease=30&key=k&owner=leaver"))
 		if n := p.active.waiterCount(); n != 2 {
 			t.Fatalf("%d wait at the active, want 2", n)
 		}
@@ -178,7 +199,7 @@ func TestForwardedPoll(t *testing.T) {
 		}
 
 		// A standby that shuts down ends its forwarded polls without waiting for the active node.
-		last := p.dial(postRequest("/v1/acquire?key=k"))
+		last := p.dial(postRequest("/v1/acquire?lease=30&key=k"))
 		defer last.Close()
 		p.active.waiterCount()
 		p.server.EndPolls()
@@ -197,7 +218,7 @@ func TestForwardedAddress(t *testing.T) {
 			openAPIContract.Handler(t, s.Handler()).ServeHTTP(rec, r)
 			return fmt.Sprintf("%d %s", rec.Code, rec.Body.String())
 		}
-		r := httptest.NewRequest("POST", "http://localhost:7621/v1/acquire?key=k", nil)
+		r := httptest.NewRequest("POST", "http://localhost:7621/v1/acquire?lease=30&key=k", nil)
 		r.RemoteAddr = "192.0.2.77:1234"
 		r.Header.Set("X-Forwarded-For", "198.51.100.1")
 		r.Header.Set("Origin", "http://localhost:7621") // same origin as the standby
@@ -210,7 +231,7 @@ func TestForwardedAddress(t *testing.T) {
 		}
 
 		// The standby itself rejects a cross-origin request.
-		r = httptest.NewRequest("POST", "http://localhost:7621/v1/acquire?key=k", nil)
+		r = httptest.NewRequest("POST", "http://localhost:7621/v1/acquire?lease=30&key=k", nil)
 		r.Header.Set("Origin", "http://attacker.test")
 		if got := serve(p.server, r); !strings.HasPrefix(got, "403 ") {
 			t.Error(got)
@@ -244,11 +265,11 @@ func TestForwardOnce(t *testing.T) {
 		p := newForwardingPair(t, Config{}, Config{Standby: Forward})
 		defer p.shutdown()
 		p.active.server.activeNode = func() node.ActiveNode { return node.ActiveNode{Name: "n3", HTTP: []string{"http://n3:7621"}} }
-		c := p.dial(postRequest("/v1/acquire?key=k"))
+		c := p.dial(postRequest("/v1/acquire?lease=30&key=k"))
 		defer c.Close()
 		p.wantResponse(c, `503 {"type":"/problems/no-active"`)
 		p.server.activeNode = func() node.ActiveNode { return node.ActiveNode{} }
-		again := p.dial(postRequest("/v1/acquire?key=k"))
+		again := p.dial(postRequest("/v1/acquire?lease=30&key=k"))
 		defer again.Close()
 		p.wantResponse(again, `503 {"type":"/problems/no-active"`)
 	})
@@ -259,7 +280,7 @@ func TestForwardedRequestGetsTheReasonForAnOutage(t *testing.T) {
 		p := newForwardingPair(t, Config{}, Config{Standby: Forward})
 		defer p.shutdown()
 		p.active.server.activeNode = func() node.ActiveNode { return node.ActiveNode{Problem: "there is no quorum"} }
-		c := p.dial(postRequest("/v1/acquire?key=k"))
+		c := p.dial(postRequest("/v1/acquire?lease=30&key=k"))
 		defer c.Close()
 		p.wantResponse(c, `503 {"type":"/problems/no-active","title":"No active node","status":503,`+
 			`"detail":"the request was forwarded to a node that does not serve while there is no quorum"`)
@@ -285,7 +306,7 @@ func TestForwardFails(t *testing.T) {
 			}, `503 {"type":"/problems/unavailable","title":"Unavailable","status":503,"detail":"the active node, n2, did not respond: the outcome is unknown"`},
 		} {
 			p.server.forwardTransport.DialContext = c.dial
-			conn := p.dial(postRequest("/v1/acquire?key=k"))
+			conn := p.dial(postRequest("/v1/acquire?lease=30&key=k"))
 			p.wantResponse(conn, c.want)
 			conn.Close()
 			for method, want := range map[string]string{"POST": "the outcome is unknown", "GET": "did not respond"} {
@@ -356,7 +377,7 @@ func TestForwardFailsWhenActiveGoesDown(t *testing.T) {
 			go io.Copy(io.Discard, serverEnd)
 			return clientEnd, nil
 		}
-		c := p.dial(postRequest("/v1/acquire?key=k"))
+		c := p.dial(postRequest("/v1/acquire?lease=30&key=k"))
 		defer c.Close()
 		time.Sleep(20 * time.Second)
 		lost.Store(true)
@@ -386,7 +407,7 @@ func TestRedirectBeforeTheBody(t *testing.T) {
 		io.WriteString(c, `{"key":1}`) // the server drains it, so that no reset destroys the response
 		p.wantResponse(c, "EOF")
 
-		bare := p.dial(postRequest("/v1/acquire?key=k"))
+		bare := p.dial(postRequest("/v1/acquire?lease=30&key=k"))
 		defer bare.Close()
 		p.wantResponse(bare, `307 {"status":"moved","active":"n2"`)
 		io.WriteString(bare, clientRequest)
@@ -402,7 +423,7 @@ func TestRedirectBeforeTheBody(t *testing.T) {
 // A Moved reply from the table becomes a redirect, or a retryable 503 if no other active node is
 // known or the node forwards.
 func TestMovedReplyRedirects(t *testing.T) {
-	r := httptest.NewRequest("POST", "http://localhost/v1/acquire?key=k", nil)
+	r := httptest.NewRequest("POST", "http://localhost/v1/acquire?lease=30&key=k", nil)
 	at := func() node.ActiveNode { return node.ActiveNode{Name: "n2", HTTP: []string{"http://n2:7621"}} }
 	moved := &locks.Reply{Code: locks.Moved}
 
@@ -411,7 +432,7 @@ func TestMovedReplyRedirects(t *testing.T) {
 		t.Errorf("while this node is the active still: %+v", a)
 	}
 	redirects.activeNode = at
-	if a := redirects.errorResponse(r, "k", moved); a.Status != http.StatusTemporaryRedirect || sentHeaders(a).Get("Location") != "http://n2:7621/v1/acquire?key=k" {
+	if a := redirects.errorResponse(r, "k", moved); a.Status != http.StatusTemporaryRedirect || sentHeaders(a).Get("Location") != "http://n2:7621/v1/acquire?lease=30&key=k" {
 		t.Errorf("%+v", a)
 	}
 	forwards := newServer(t, Config{Standby: Forward, Secrets: testClusterSecrets}, nil)
@@ -425,7 +446,7 @@ func TestMovedReplyRedirects(t *testing.T) {
 // maxSignatureSkew.
 func TestForwardSignature(t *testing.T) {
 	request := func(method, target string) *http.Request { return httptest.NewRequest(method, "http://n1"+target, nil) }
-	r := request("POST", "/v1/acquire?key=a%2Fb")
+	r := request("POST", "/v1/acquire?lease=30&key=a%2Fb")
 	now := tokenClockStart
 	mark := newForwardSignature("new-horse-battery", now, r, "192.0.2.1:4444")
 	for name, c := range map[string]struct {
@@ -443,8 +464,8 @@ func TestForwardSignature(t *testing.T) {
 		"too old":          {testClusterSecrets(), now.Add(maxSignatureSkew + time.Millisecond), r, mark, false},
 		"ahead":            {testClusterSecrets(), now.Add(-maxSignatureSkew), r, mark, true},
 		"too far ahead":    {testClusterSecrets(), now.Add(-maxSignatureSkew - time.Millisecond), r, mark, false},
-		"another method":   {testClusterSecrets(), now, request("GET", "/v1/acquire?key=a%2Fb"), mark, false},
-		"another key":      {testClusterSecrets(), now, request("POST", "/v1/acquire?key=a%2Fc"), mark, false},
+		"another method":   {testClusterSecrets(), now, request("GET", "/v1/acquire?lease=30&key=a%2Fb"), mark, false},
+		"another key":      {testClusterSecrets(), now, request("POST", "/v1/acquire?lease=30&key=a%2Fc"), mark, false},
 		"another path":     {testClusterSecrets(), now, request("POST", "/v1/release?key=a%2Fb"), mark, false},
 		"nothing":          {testClusterSecrets(), now, r, "", false},
 		"cut off":          {testClusterSecrets(), now, r, mark[:len(mark)-4], false},
@@ -474,7 +495,7 @@ func TestForwardSignature(t *testing.T) {
 
 // FuzzMark checks that no arbitrary text verifies as a forwarding signature or causes a panic.
 func FuzzMark(f *testing.F) {
-	r := httptest.NewRequest("POST", "http://n1/v1/acquire?key=k", nil)
+	r := httptest.NewRequest("POST", "http://n1/v1/acquire?lease=30&key=k", nil)
 	f.Add(newForwardSignature("somebody else's secret", tokenClockStart, r, "192.0.2.1:4444"))
 	f.Add("")
 	f.Add("AQ")

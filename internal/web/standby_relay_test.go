@@ -47,7 +47,7 @@ func TestRelayPassesOnIdentity(t *testing.T) {
 		} {
 			c := p.dialSocketWith(header)
 			webtest.Send(t, c, `{"op":"hello","owner":"web-17","auth":%q}`, map[string]string{"hello": "s3cret-a"}[key])
-			webtest.Send(t, c, `{"op":"acquire","id":1,"key":%q}`, key)
+			webtest.Send(t, c, `{"op":"acquire","lease":30,"id":1,"key":%q}`, key)
 			expectMessage(t, c, `"status":"granted"`)
 			v, _, _ := p.active.server.node.View([]byte(key), 1, 0)
 			if len(v.Holders) != 1 || v.Holders[0].Origin != (locks.Origin{Owner: "web-17", Remote: "pipe", Transport: "ws", Identity: "alice"}) {
@@ -74,7 +74,7 @@ func TestRelayLeavesWatchesLocal(t *testing.T) {
 		if !strings.Contains(got, "on-standby") || strings.Contains(got, "on-active") {
 			t.Errorf("got %s", got)
 		}
-		webtest.Send(t, c, `{"op":"acquire","id":2,"key":"k"}`)
+		webtest.Send(t, c, `{"op":"acquire","lease":30,"id":2,"key":"k"}`)
 		webtest.Send(t, c, `not JSON`)
 		if got, err := webtest.ReadUntil(c, ""); websocket.CloseStatus(err) != websocket.StatusPolicyViolation || len(got) != 1 {
 			t.Errorf("got %q, then %v; want the grant, then 1008", got, err)
@@ -88,7 +88,7 @@ func TestRelayPassesOnPings(t *testing.T) {
 		p := newForwardingPair(t, Config{}, Config{MessageRate: 1})
 		defer p.shutdown()
 		c := p.dialSocketWith(nil)
-		webtest.Send(t, c, `{"op":"acquire","id":1,"key":"k","bound":true}`)
+		webtest.Send(t, c, `{"op":"acquire","lease":30,"id":1,"key":"k","bound":true}`)
 		expectMessage(t, c, `"status":"granted"`)
 		start := time.Now()
 		webtest.Send(t, c, `{"op":"ping","id":2}`)
@@ -116,7 +116,7 @@ func TestRelayEndsBothSidesTogether(t *testing.T) {
 				p.active.newAcquirer()("holder", "k", 0)
 				p.server.members = func() []node.Member { return []node.Member{{Name: "n2", Alive: c.closeCode != 4307}} }
 				client := p.dialSocketWith(nil)
-				webtest.Send(t, client, `{"op":"acquire","id":1,"key":"k"}`)
+				webtest.Send(t, client, `{"op":"acquire","lease":30,"id":1,"key":"k"}`)
 				expectMessage(t, client, `"push":"position"`)
 				c.end(p, client)
 				got, err := webtest.ReadUntil(client, "")
@@ -176,7 +176,7 @@ func TestRelayPassesOnLargeResponses(t *testing.T) {
 		c.SetReadLimit(-1)
 		owner, value := strings.Repeat("<", 255), strings.Repeat(`\u0001`, locks.MaxValueLength)
 		for id := 1; id <= 1001; id++ {
-			webtest.Send(t, c, `{"op":"acquire","id":%d,"key":"k","slots":2000,"owner":"%s","value":"%s"}`, id, owner, value)
+			webtest.Send(t, c, `{"op":"acquire","lease":30,"id":%d,"key":"k","slots":2000,"owner":"%s","value":"%s"}`, id, owner, value)
 			expectMessage(t, c, `"status":"granted"`)
 		}
 		webtest.Send(t, c, `{"op":"holders","id":2000,"key":"k"}`)
@@ -262,7 +262,7 @@ func TestCancelOfADelayedGrant(t *testing.T) {
 		time.Sleep(100 * time.Millisecond)
 		v, _, _ := p.active.server.node.View([]byte("k"), 1, 0)
 		webtest.Send(t, c, `{"op":"release","id":4,"key":"k","token":%d}`, v.Holders[0].Token)
-		webtest.Send(t, c, `{"op":"acquire","id":5,"key":"k"}`)
+		webtest.Send(t, c, `{"op":"acquire","lease":30,"id":5,"key":"k"}`)
 		if got, err := webtest.ReadUntil(c, `"status":"cancelled"`); err != nil {
 			t.Errorf("got %v, %v", got, err)
 		}
@@ -282,7 +282,7 @@ func TestReusedTicketKeepsItsTurn(t *testing.T) {
 
 		io.WriteString(c, postRequest(target))
 		time.Sleep(80 * time.Millisecond)
-		later := p.active.dial(postRequest("/v1/acquire?key=k&try=true"))
+		later := p.active.dial(postRequest("/v1/acquire?lease=30&key=k&try=true"))
 		defer later.Close()
 		p.wantResponse(later, `"reason":"held"`)
 		p.wantResponse(c, `"status":"granted"`)

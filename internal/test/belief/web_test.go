@@ -124,7 +124,7 @@ func (p webProgram) holdAndRelease(h Hold, grant response, acquiredAt time.Durat
 	until, expiry := grant.until, time.AfterFunc(time.Until(grant.until), end)
 	for range p.rand.intN(3) {
 		began := p.now()
-		r := p.sendRequest("extend", jsonFields{"key": key, "token": grant.Token, "lease": randomLease(p.rand).Seconds(), "at_least": true})
+		r := p.sendRequest("extend", jsonFields{"key": key, "token": grant.Token, "lease": randomLease(p.rand).Seconds()})
 		p.recordExtension(grant.Token, began)
 		if r.Status == "extended" && r.until.After(until) && expiry.Stop() {
 			until = r.until

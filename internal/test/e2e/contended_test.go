@@ -37,7 +37,7 @@ func TestHolderYieldsWhenContended(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Cleanup(func() { ws.CloseNow() })
-			if err := ws.Write(ctx, websocket.MessageText, fmt.Appendf(nil, `{"op":"acquire","id":1,"key":%q,"contended":true}`, key)); err != nil {
+			if err := ws.Write(ctx, websocket.MessageText, fmt.Appendf(nil, `{"op":"acquire","lease":30,"id":1,"key":%q,"contended":true}`, key)); err != nil {
 				t.Fatal(err)
 			}
 			await := func(push string) {
@@ -55,7 +55,7 @@ func TestHolderYieldsWhenContended(t *testing.T) {
 			return d.get("/v1/lock", "key", key).Holders[0].Token, func() { await(`{"push":"contended"`) }
 		},
 		"http": func(t *testing.T, key string) (uint64, func()) {
-			return d.post("/v1/acquire", "key", key).Token, func() { d.awaitWaiters(key, 1) }
+			return d.post("/v1/acquire", "key", key, "lease", "30").Token, func() { d.awaitWaiters(key, 1) }
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

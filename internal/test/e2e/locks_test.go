@@ -132,7 +132,7 @@ func TestInvalidKeysAreRejected(t *testing.T) {
 	for _, key := range []string{
 		"", strings.Repeat("k", 1025), strings.Repeat("\u00e9", 512) + "x", "a\x00b", "a\r\nb", "a\tb", "\x7f", "\xff", "a\xc3", "\xed\xa0\x80",
 	} {
-		if a := d.post("/v1/acquire", "key", key, "try", "1"); a.Code != 400 || !strings.Contains(a.Detail, "key") {
+		if a := d.post("/v1/acquire", "key", key, "lease", "30", "try", "1"); a.Code != 400 || !strings.Contains(a.Detail, "key") {
 			t.Errorf("HTTP, key %.20q: %d %s", key, a.Code, a.Body)
 		}
 		c := harness.Dial(t, d.nativeAddr, "")
@@ -476,7 +476,7 @@ func TestShutdownRespondsToAllWaiters(t *testing.T) {
 	}
 	polls := make(chan httpResponse, 20)
 	for range cap(polls) {
-		go func() { polls <- d.post("/v1/acquire", "key", "k", "wait", "40") }()
+		go func() { polls <- d.post("/v1/acquire", "key", "k", "lease", "30", "wait", "40") }()
 	}
 	d.awaitWaiters("k", len(waiting)+cap(polls))
 	if code := d.Stop(); code != 0 {

@@ -1,6 +1,7 @@
 package params
 
 import (
+	"errors"
 	"math"
 	"time"
 
@@ -62,7 +63,8 @@ func parseOptionalToken(in *Lock, v Value) (err error) {
 // Acquire returns the schema of an acquire, extended by transport-specific parameters.
 func Acquire(more ...Param[Lock]) Schema[Lock] {
 	return append(Schema[Lock]{
-		keyParam, leaseParam,
+		keyParam,
+		{Name: "lease", Required: true, ifMissing: errNoLease, parseInto: parseAcquireLease},
 		Optional("wait", func(in *Lock) *time.Duration { return &in.Wait }, DurationUpTo(maxWait)),
 		Optional("try", func(in *Lock) *bool { return &in.Try }, Bool),
 		Optional("shared", func(in *Lock) *bool { return &in.Shared }, Bool),
@@ -75,12 +77,23 @@ func Acquire(more ...Param[Lock]) Schema[Lock] {
 	}, more...)
 }
 
+var errNoLease = errors.New("is required, because nothing extends this lock: add one that outlasts the work, such as lease=60 (seconds)")
+
+// parseAcquireLease also refuses 0, for which the table would use the default lease.
+func parseAcquireLease(in *Lock, v Value) (err error) {
+	in.Lease, err = Duration(v)
+	if v.isEmpty() || (err == nil && in.Lease == 0) {
+		return errNoLease
+	}
+	return err
+}
+
 // Command converts the input to a table command. An acquire with a ticket is flagged as a possible
-// retry.
+// retry. Only a final extension may shorten a lease, because the holder would not be told.
 func (in *Lock) Command(op locks.Op) locks.Command {
 	return locks.Command{
 		Op: op, Key: []byte(in.Key), Token: in.Token, Ticket: in.Ticket, Lease: in.Lease, Wait: in.Wait, Slots: in.Slots,
-		Weight: in.Weight, AtLeast: in.AtLeast, Final: in.Final, Resize: in.Resize, Value: []byte(in.Value),
+		Weight: in.Weight, AtLeast: op == locks.OpExtend && (in.AtLeast || !in.Final), Final: in.Final, Resize: in.Resize, Value: []byte(in.Value),
 		Flags: flagIf(in.Try, locks.Try) | flagIf(in.Shared, locks.Shared) | flagIf(in.Bound, locks.Bound) |
 			flagIf(in.Contended, locks.Contended) | flagIf(op == locks.OpAcquire && !in.Ticket.IsZero(), locks.Retry),
 	}

@@ -37,8 +37,11 @@ func addField(fields []Field, f Field) ([]Field, *reply.Response) {
 type Param[T any] struct {
 	Name      string
 	Required  bool
+	ifMissing error // nil: errMissing
 	parseInto func(in *T, v Value) error
 }
+
+var errMissing = errors.New("is missing")
 
 // Optional returns a Param that parses its value with parse and stores it in *at(in).
 func Optional[T, V any](name string, at func(*T) *V, parse func(Value) (V, error)) Param[T] {
@@ -93,7 +96,7 @@ func (s Schema[T]) Decode(fields []Field) (in T, errResp *reply.Response) {
 	}
 	for i, p := range s {
 		if p.Required && seen&(1<<i) == 0 {
-			return in, reply.Invalid(p.Name, "is missing")
+			return in, reply.Invalid(p.Name, cmp.Or(p.ifMissing, errMissing).Error())
 		}
 	}
 	return in, nil

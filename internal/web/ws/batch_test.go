@@ -30,7 +30,7 @@ func encodeFrames(messages ...string) (b []byte) {
 
 func encodeAcquires(n int) (b []byte) {
 	for i := range n {
-		b = append(b, encodeFrames(fmt.Sprintf(`{"op":"acquire","id":%d,"key":"k%d"}`, i+1, i))...)
+		b = append(b, encodeFrames(fmt.Sprintf(`{"op":"acquire","lease":30,"id":%d,"key":"k%d"}`, i+1, i))...)
 	}
 	return b
 }
@@ -81,9 +81,9 @@ func TestPartialWrite(t *testing.T) {
 // Batching changes neither the order of responses nor when an id or a pending slot is free again.
 func TestBatchKeepsOrder(t *testing.T) {
 	withSocket(t, Config{MaxPending: 1}, func(t *testing.T, _ *testServer, ws *websocket.Conn, nc net.Conn) {
-		nc.Write(encodeFrames(`{"op":"acquire","id":1,"key":"a"}`, `{"op":"acquire","id":1,"key":"b"}`, `{"op":"acquire","id":2,"key":"c"}`,
+		nc.Write(encodeFrames(`{"op":"acquire","lease":30,"id":1,"key":"a"}`, `{"op":"acquire","lease":30,"id":1,"key":"b"}`, `{"op":"acquire","lease":30,"id":2,"key":"c"}`,
 			`{"op":"ping","id":3}`, `{"op":"release","id":4,"key":"a","token":1}`, `{"op":"release","id":5}`,
-			`{"op":"acquire","id":6,"key":"d"}`, `{"op":"dance"}`))
+			`{"op":"acquire","lease":30,"id":6,"key":"d"}`, `{"op":"dance"}`))
 		got, _ := webtest.ReadUntil(ws, "")
 		if !slices.EqualFunc(got, []string{"granted", "granted", "granted", "pong", "not-holder", "error", "granted"}, strings.Contains) {
 			t.Errorf("got %q", got)
@@ -138,7 +138,7 @@ func TestFloodStarvesNobody(t *testing.T) {
 	defer ws.CloseNow()
 	nc.SetDeadline(time.Now().Add(time.Minute))
 	for i := range 20 {
-		webtest.Send(t, ws, `{"op":"acquire","id":1,"key":"k%d"}`, i)
+		webtest.Send(t, ws, `{"op":"acquire","lease":30,"id":1,"key":"k%d"}`, i)
 		if _, err := webtest.ReadUntil(ws, "granted"); err != nil {
 			t.Fatal(err)
 		}

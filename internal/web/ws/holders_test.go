@@ -29,11 +29,11 @@ func TestFollowOverWebSocket(t *testing.T) {
 		expect("cursor", `{"id":1,"status":"holders","key":"k","mode":null,"slots":1,"slots_used":0,"holders":[],"holders_total":0,"cursor":"0000000000000001"}`)
 		webtest.Send(t, ws, `{"op":"holders","id":2,"key":"k","after":"0000000000000001"}`)
 		synctest.Wait()
-		webtest.Send(t, ws, `{"op":"acquire","id":3,"key":"k","slots":2,"owner":"ann","value":"here"}`)
+		webtest.Send(t, ws, `{"op":"acquire","lease":30,"id":3,"key":"k","slots":2,"owner":"ann","value":"here"}`)
 		expect("cursor", `"holders":[{"owner":"ann","value":"here","slot":0,`)
-		webtest.Send(t, ws, `{"op":"acquire","id":4,"key":"k","slots":3,"resize":true}`)
+		webtest.Send(t, ws, `{"op":"acquire","lease":30,"id":4,"key":"k","slots":3,"resize":true}`)
 		expect(`"id":4`, `"slot":1,`)
-		webtest.Send(t, ws, `{"op":"acquire","id":5,"key":"k","slots":2,"try":true}`)
+		webtest.Send(t, ws, `{"op":"acquire","lease":30,"id":5,"key":"k","slots":2,"try":true}`)
 		expect(`"id":5`, `"holder":{"owner":"ann","value":"here"}`)
 
 		for id := range node.MaxWaitsPerConnection + 1 {
@@ -48,7 +48,7 @@ func TestFollowOverWebSocket(t *testing.T) {
 func TestAnswersMayExceedTheOutputLimit(t *testing.T) {
 	withSocket(t, Config{OutputLimit: 2000}, func(t *testing.T, _ *testServer, ws *websocket.Conn, _ net.Conn) {
 		for id := range 10 {
-			webtest.Send(t, ws, `{"op":"acquire","id":%d,"key":"k","shared":true,"value":%q}`, id+1, strings.Repeat("v", 256))
+			webtest.Send(t, ws, `{"op":"acquire","lease":30,"id":%d,"key":"k","shared":true,"value":%q}`, id+1, strings.Repeat("v", 256))
 			if _, err := webtest.ReadUntil(ws, "granted"); err != nil {
 				t.Fatal(err)
 			}

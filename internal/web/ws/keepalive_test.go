@@ -56,7 +56,7 @@ func expectSlowRead(t *testing.T, ws *websocket.Conn, text string, count int, pa
 			t.Fatalf("after %d messages: %v", i, err)
 		}
 	}
-	webtest.Send(t, ws, `{"op":"acquire","id":1,"key":"k"}`)
+	webtest.Send(t, ws, `{"op":"acquire","lease":30,"id":1,"key":"k"}`)
 	if _, err := webtest.ReadUntil(ws, "granted"); err != nil {
 		t.Fatal(err)
 	}

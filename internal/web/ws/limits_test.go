@@ -17,7 +17,7 @@ import (
 func TestSocketsCountTowardsTheBufferLimit(t *testing.T) {
 	lateResults := func(t *testing.T, _ *testServer, ws *websocket.Conn) {
 		for i := range 30 {
-			webtest.Send(t, ws, `{"op":"acquire","id":%d,"key":"%01000d","wait":1}`, i+1, 0)
+			webtest.Send(t, ws, `{"op":"acquire","lease":30,"id":%d,"key":"%01000d","wait":1}`, i+1, 0)
 		}
 	}
 	for name, c := range map[string]struct {

@@ -91,7 +91,7 @@ func TestSlowClientIsDisconnected(t *testing.T) {
 				defer p.shutdown()
 				ws, _ := webtest.DialSocket(t, p.dialPipe, nil)
 				defer ws.CloseNow()
-				webtest.Send(t, ws, `{"op":"acquire","id":1,"key":"k"}`)
+				webtest.Send(t, ws, `{"op":"acquire","lease":30,"id":1,"key":"k"}`)
 				for i := range defaultOutputLimit / messageOverhead {
 					if ws.Write(t.Context(), websocket.MessageText, fmt.Appendf(nil, `{"op":"ping","id":%d}`, i+1)) != nil {
 						break
@@ -139,8 +139,8 @@ func TestUndeliveredGrantIsWithdrawn(t *testing.T) {
 		p := newTestServer(t, Config{})
 		defer p.shutdown()
 		ws, nc := webtest.DialSocket(t, p.dialPipe, nil)
-		webtest.Send(t, ws, `{"op":"acquire","id":1,"key":"a"}`)
-		webtest.Send(t, ws, `{"op":"acquire","id":2,"key":"b","ticket":"000102030405060708090a0b0c0d0e0f"}`)
+		webtest.Send(t, ws, `{"op":"acquire","lease":30,"id":1,"key":"a"}`)
+		webtest.Send(t, ws, `{"op":"acquire","lease":30,"id":2,"key":"b","ticket":"000102030405060708090a0b0c0d0e0f"}`)
 		synctest.Wait()
 		if p.holderCount("a") != 1 || p.holderCount("b") != 1 {
 			t.Fatal("nothing is granted")
@@ -203,7 +203,7 @@ func TestWebSocketPositions(t *testing.T) {
 		}
 		ws, _ := webtest.DialSocket(t, p.dialPipe, nil)
 		defer ws.CloseNow()
-		webtest.Send(t, ws, `{"op":"acquire","id":1,"key":"k"}`)
+		webtest.Send(t, ws, `{"op":"acquire","lease":30,"id":1,"key":"k"}`)
 		received := make(chan []string)
 		go func() {
 			messages, _ := webtest.ReadUntil(ws, `"position":1}`)
@@ -413,7 +413,7 @@ func TestBurstOfDeferredResults(t *testing.T) {
 		defer ws.CloseNow()
 		const many = 2 * defaultOutputLimit / messageOverhead
 		for i := range many {
-			webtest.Send(t, ws, `{"op":"acquire","id":%d,"key":"k","wait":1}`, i+1)
+			webtest.Send(t, ws, `{"op":"acquire","lease":30,"id":%d,"key":"k","wait":1}`, i+1)
 		}
 		time.Sleep(time.Second)
 		synctest.Wait()
@@ -457,7 +457,7 @@ func TestMutualExclusion(t *testing.T) {
 	var inside atomic.Int32
 	var last atomic.Uint64
 	turn := func(ws *websocket.Conn, id int) error {
-		if err := ws.Write(t.Context(), websocket.MessageText, fmt.Appendf(nil, `{"op":"acquire","id":%d,"key":"k","wait":60}`, id)); err != nil {
+		if err := ws.Write(t.Context(), websocket.MessageText, fmt.Appendf(nil, `{"op":"acquire","lease":30,"id":%d,"key":"k","wait":60}`, id)); err != nil {
 			return err
 		}
 		messages, err := webtest.ReadUntil(ws, `"status"`)

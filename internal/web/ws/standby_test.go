@@ -41,7 +41,7 @@ func TestWebSocketAtAStandby(t *testing.T) {
 		if messages, err := webtest.ReadUntil(watching, `"type":"role"`); err != nil {
 			t.Errorf("heard %q, then %v", messages, err)
 		}
-		webtest.Send(t, watching, `{"op":"acquire","id":1,"key":"k"}`)
+		webtest.Send(t, watching, `{"op":"acquire","lease":30,"id":1,"key":"k"}`)
 		if messages, err := webtest.ReadUntil(watching, `"status":"granted"`); err != nil {
 			t.Errorf("heard %q, then %v", messages, err)
 		}
@@ -53,8 +53,8 @@ func TestStepDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestServer(t, Config{})
 		ws, _ := webtest.DialSocket(t, p.dialPipe, nil)
-		webtest.Send(t, ws, `{"op":"acquire","id":1,"key":"k"}`)
-		webtest.Send(t, ws, `{"op":"acquire","id":2,"key":"k"}`)
+		webtest.Send(t, ws, `{"op":"acquire","lease":30,"id":1,"key":"k"}`)
+		webtest.Send(t, ws, `{"op":"acquire","lease":30,"id":2,"key":"k"}`)
 		webtest.ReadUntil(ws, "position")
 		c := p.openSockets()[0]
 		c.Push(&locks.Reply{Op: locks.OpAcquire, Ref: 2, Code: locks.Moved})
@@ -84,7 +84,7 @@ func TestGrantAfterMovedIsWithdrawn(t *testing.T) {
 		key := []byte("k")
 		holder.Do([]locks.Command{{Op: locks.OpAcquire, Key: key}})
 		ws, _ := webtest.DialSocket(t, p.dialPipe, nil)
-		webtest.Send(t, ws, `{"op":"acquire","id":1,"key":"k"}`)
+		webtest.Send(t, ws, `{"op":"acquire","lease":30,"id":1,"key":"k"}`)
 		webtest.ReadUntil(ws, "position")
 		holder.Do([]locks.Command{{Op: locks.OpExtend, Key: key, Token: token}, {Op: locks.OpRelease, Key: key, Token: token}})
 		if messages, _ := webtest.ReadUntil(ws, ""); len(messages) != 1 {

@@ -40,13 +40,13 @@ var entrances = []entrance{
 		return acquireNatively(harness.NewConn(t, websocket.NetConn(context.Background(), socket, websocket.MessageBinary)), secret, key)
 	}},
 	{"HTTP", true, func(t *testing.T, c *cluster, to *harness.Server, h http.Header, secret, key string) string {
-		return c.do(t, to, "POST /v1/acquire?key="+key, with(h, "X-Holdfast-Auth", secret)).String()
+		return c.do(t, to, "POST /v1/acquire?lease=30&key="+key, with(h, "X-Holdfast-Auth", secret)).String()
 	}},
 	{"WebSocket with a header", true, func(t *testing.T, c *cluster, to *harness.Server, h http.Header, secret, key string) string {
-		return c.exchange(t, to, with(h, "X-Holdfast-Auth", secret), fmt.Sprintf(`{"op":"acquire","id":1,"key":%q}`, key))
+		return c.exchange(t, to, with(h, "X-Holdfast-Auth", secret), fmt.Sprintf(`{"op":"acquire","lease":30,"id":1,"key":%q}`, key))
 	}},
 	{"WebSocket with a hello", true, func(t *testing.T, c *cluster, to *harness.Server, h http.Header, secret, key string) string {
-		return c.exchange(t, to, h, fmt.Sprintf(`{"op":"hello","auth":%q}`, secret), fmt.Sprintf(`{"op":"acquire","id":1,"key":%q}`, key))
+		return c.exchange(t, to, h, fmt.Sprintf(`{"op":"hello","auth":%q}`, secret), fmt.Sprintf(`{"op":"acquire","lease":30,"id":1,"key":%q}`, key))
 	}},
 }
 

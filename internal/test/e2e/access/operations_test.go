@@ -87,9 +87,9 @@ var nativeFlags = map[string]func(*wire.Request, *fixture){
 
 // socketOperations has requests of the form "OP FIELDS".
 var socketOperations = []operation{
-	{`acquire ,"key":"$FREE","try":true`, lockKey, `"status":"granted"`, changes, locks.OpAcquire},
-	{`acquire ,"key":"$HELD","ticket":"$GRANTTICKET"`, useTicket, `"status":"granted"`, changes, locks.OpAcquire},
-	{`acquire ,"key":"$HELD","ticket":"$GRANTTICKET","owner":"alice"`, useTicket, `"status":"granted"`, changes, locks.OpAcquire},
+	{`acquire ,"lease":30,"key":"$FREE","try":true`, lockKey, `"status":"granted"`, changes, locks.OpAcquire},
+	{`acquire ,"lease":30,"key":"$HELD","ticket":"$GRANTTICKET"`, useTicket, `"status":"granted"`, changes, locks.OpAcquire},
+	{`acquire ,"lease":30,"key":"$HELD","ticket":"$GRANTTICKET","owner":"alice"`, useTicket, `"status":"granted"`, changes, locks.OpAcquire},
 	{`release ,"key":"$HELD","token":$TOKEN`, useGrant, `"status":"released"`, changes, locks.OpRelease},
 	{`extend ,"key":"$HELD","token":$TOKEN,"lease":300`, useGrant, `"status":"extended"`, changes, locks.OpExtend},
 	{`cancel ,"target":$WAITID`, signedIn, "is waiting on this connection", keeps, locks.OpCancel},
@@ -131,9 +131,9 @@ var apiOperations = []operation{
 	{"GET /v1/similar-owners?name=$OWNER", readAny, "200 ", keeps, 0},
 	{"GET /v1/deadlocks", readAny, "200 ", keeps, 0},
 
-	{"POST /v1/acquire?key=$FREE&try=1", lockKey, `"status":"granted"`, changes, locks.OpAcquire},
-	{"POST /v1/acquire?key=$HELD&ticket=$GRANTTICKET", useTicket, `"status":"granted"`, changes, locks.OpAcquire},
-	{"POST /v1/acquire?key=$HELD&ticket=$WAITTICKET&poll=0", useTicket, "202 ", keeps, locks.OpAcquire},
+	{"POST /v1/acquire?lease=30&key=$FREE&try=1", lockKey, `"status":"granted"`, changes, locks.OpAcquire},
+	{"POST /v1/acquire?lease=30&key=$HELD&ticket=$GRANTTICKET", useTicket, `"status":"granted"`, changes, locks.OpAcquire},
+	{"POST /v1/acquire?lease=30&key=$HELD&ticket=$WAITTICKET&poll=0", useTicket, "202 ", keeps, locks.OpAcquire},
 	{"POST /v1/release?key=$HELD&token=$TOKEN", useGrant, `"status":"released"`, changes, locks.OpRelease},
 	{"POST /v1/release?key=$HELD&ticket=$GRANTTICKET", useTicket, `"status":"released"`, changes, locks.OpCancelTicket},
 	{"POST /v1/release?key=$HELD&ticket=$WAITTICKET", useTicket, `"status":"cancelled"`, changes, locks.OpCancelTicket},

@@ -44,7 +44,7 @@ func (c *cluster) openSessions(t *testing.T, who credential) map[string]func(key
 			}
 		}
 		cookie, _ := c.signIn(t, to, who)
-		all[name+"cookie"] = func(key string) string { return c.do(t, to, "POST /v1/acquire?key="+key, cookie).body }
+		all[name+"cookie"] = func(key string) string { return c.do(t, to, "POST /v1/acquire?lease=30&key="+key, cookie).body }
 
 		ctx, cancel := context.WithTimeout(t.Context(), 5*harness.Timeout)
 		t.Cleanup(cancel)
@@ -53,7 +53,7 @@ func (c *cluster) openSessions(t *testing.T, who credential) map[string]func(key
 		t.Cleanup(func() { socket.CloseNow() })
 		all[name+"WebSocket"] = func(key string) string {
 			if key != "" {
-				check(t, socket.Write(ctx, websocket.MessageText, fmt.Appendf(nil, `{"op":"acquire","id":1,"key":%q}`, key)))
+				check(t, socket.Write(ctx, websocket.MessageText, fmt.Appendf(nil, `{"op":"acquire","lease":30,"id":1,"key":%q}`, key)))
 			}
 			return readResponse(ctx, socket)
 		}

@@ -90,8 +90,8 @@ func (f *fixture) addHistory(t *testing.T) (token string) {
 	post := func(target string) string {
 		return c.do(t, c.active, f.fill("POST /v1/"+target), tokenHeader(operator)).body
 	}
-	token = regexp.MustCompile(`"token":(\d+)`).FindStringSubmatch(post("acquire?key=$FREE&owner=$OWNER"))[1]
-	post("acquire?key=$FREE&wait=0.001")
+	token = regexp.MustCompile(`"token":(\d+)`).FindStringSubmatch(post("acquire?lease=30&key=$FREE&owner=$OWNER"))[1]
+	post("acquire?lease=30&key=$FREE&wait=0.001")
 	post("admin/force-release?key=$FREE&reason=r&token=" + token)
 	c.do(t, c.active, "GET /v1/node", tokenHeader(wrongToken))
 
@@ -113,7 +113,7 @@ func TestWatchHides(t *testing.T) {
 	f := c.newFixture(t)
 	ended := f.addHistory(t)
 	for _, key := range []string{"app/last", "pp/last"} {
-		c.do(t, c.active, "POST /v1/acquire?key="+key, tokenHeader(operator))
+		c.do(t, c.active, "POST /v1/acquire?lease=30&key="+key, tokenHeader(operator))
 	}
 	for who, read := range watchers {
 		events := read(`/last"`)
@@ -157,9 +157,9 @@ func TestRefusedAcquireHidesTheHolder(t *testing.T) {
 	for _, scopes := range []string{"lock", "lock+read"} {
 		header := tokenHeader(credential{"bob", scopes, "app"})
 		for _, got := range []string{
-			c.do(t, c.active, f.fill("POST /v1/acquire?key=$HELD&try=1"), header).body,
-			c.do(t, c.active, f.fill("POST /v1/acquire?key=$HELD&wait=0.001"), header).body,
-			c.exchange(t, c.active, header, f.fill(`{"op":"acquire","id":1,"key":"$HELD","try":true}`)),
+			c.do(t, c.active, f.fill("POST /v1/acquire?lease=30&key=$HELD&try=1"), header).body,
+			c.do(t, c.active, f.fill("POST /v1/acquire?lease=30&key=$HELD&wait=0.001"), header).body,
+			c.exchange(t, c.active, header, f.fill(`{"op":"acquire","lease":30,"id":1,"key":"$HELD","try":true}`)),
 		} {
 			mayRead := scopes != "lock"
 			if !strings.Contains(got, "not-granted") || strings.Contains(got, f.owner) != mayRead || strings.Contains(got, f.value) != mayRead {

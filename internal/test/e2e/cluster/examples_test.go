@@ -130,7 +130,7 @@ func duplicateAcquires(g *gateway) {
 		if !k.Waiters[0].Connected {
 			return false
 		}
-		r, err := g.httpClient.PostForm(g.url+"/v1/acquire", url.Values{"key": {c.key}, "ticket": {k.Waiters[0].Ticket}, "poll": {"0"}})
+		r, err := g.httpClient.PostForm(g.url+"/v1/acquire", url.Values{"key": {c.key}, "lease": {"30"}, "ticket": {k.Waiters[0].Ticket}, "poll": {"0"}})
 		if err != nil {
 			g.t.Fatal(err)
 		}

@@ -70,7 +70,7 @@ func TestFailoverDropsWaitersWithoutTicket(t *testing.T) {
 	var polls sync.WaitGroup
 	for _, query := range []string{"", "&poll=50"} {
 		polls.Go(func() {
-			if r, err := s.httpClient.Do(n1.newPost("/v1/acquire?key=job&wait=50" + query)); err == nil {
+			if r, err := s.httpClient.Do(n1.newPost("/v1/acquire?lease=30&key=job&wait=50" + query)); err == nil {
 				r.Body.Close()
 				t.Errorf("a node that was killed responded with %d", r.StatusCode)
 			}
@@ -122,7 +122,7 @@ func TestNoActiveIsKnown(t *testing.T) {
 	if c.Welcome.Role != wire.RoleJoining || len(c.Welcome.Addr) > 0 {
 		t.Errorf("the welcome has role %c and active %q", c.Welcome.Role, c.Welcome.Addr)
 	}
-	r, err := s.httpClient.Post(n.url()+"/v1/acquire?key=job", "", nil)
+	r, err := s.httpClient.Post(n.url()+"/v1/acquire?lease=30&key=job", "", nil)
 	if err != nil {
 		t.Fatal(err)
 	}

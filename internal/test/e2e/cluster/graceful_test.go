@@ -202,7 +202,7 @@ func TestStopWithLongPolls(t *testing.T) {
 	var asked sync.WaitGroup
 	for i := range polls {
 		asked.Go(func() {
-			r, err := s.httpClient.Transport.RoundTrip(n1.newPost(fmt.Sprintf("/v1/acquire?key=job&poll=40&ticket=%032x", i+1)))
+			r, err := s.httpClient.Transport.RoundTrip(n1.newPost(fmt.Sprintf("/v1/acquire?lease=30&key=job&poll=40&ticket=%032x", i+1)))
 			if err != nil {
 				t.Errorf("request %d got no response: %v", i, err)
 				return

@@ -166,7 +166,7 @@ func TestRunThroughOneURLStopsBeforeItsLockIsLost(t *testing.T) {
 	job := startRunJob(t, s.nodes[1].url(), "6s")
 	job.awaitCommand()
 	s.nodes[1].pause()
-	if reply := s.nodes[0].callAPI("/v1/acquire", map[string]any{"key": "job", "wait": 15}); reply.Status != "granted" {
+	if reply := s.nodes[0].callAPI("/v1/acquire", map[string]any{"key": "job", "lease": 30, "wait": 15}); reply.Status != "granted" {
 		t.Fatalf("the next client got %+v", reply)
 	}
 	if syscall.Kill(job.pid, 0) == nil {
@@ -271,7 +271,7 @@ func TestBrowserAtAStandby(t *testing.T) {
 	socket, _ := webtest.DialSocket(t, func() (net.Conn, error) { return s.dial(t.Context(), "tcp", standby.host+":"+httpPort) }, nil)
 	defer socket.CloseNow()
 	defer time.AfterFunc(2*harness.Timeout, func() { socket.CloseNow() }).Stop()
-	webtest.Send(t, socket, `{"op":"acquire","id":1,"key":"page","bound":true}`)
+	webtest.Send(t, socket, `{"op":"acquire","lease":30,"id":1,"key":"page","bound":true}`)
 	if messages, err := webtest.ReadUntil(socket, `"granted"`); err != nil {
 		t.Fatalf("got %q, then %v", messages, err)
 	}

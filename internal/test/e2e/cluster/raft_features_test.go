@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
@@ -31,7 +32,7 @@ type featureTest struct {
 // the response, checks its status and returns the token.
 func (f *featureTest) send(r lockRequest) (expect func(status string) uint64) {
 	if r.Key = f.Name(); r.Op == "" {
-		r.Op = "acquire"
+		r.Op, r.Lease = "acquire", cmp.Or(r.Lease, 30)
 	}
 	c, ctx, result := f.leader.connect(f.T, f.dial), timeoutContext(f.T), make(chan lockResult, 1)
 	f.conn = c
@@ -96,7 +97,7 @@ var lockFeatures = map[string]func(*featureTest){
 		}
 		f.expectStatus("not-granted", lockRequest{Try: true})
 		f.expectStatus("not-granted", lockRequest{Wait: 0.02})
-		f.expectStatus("extended", lockRequest{Op: "extend", Token: token, Lease: 0.02})
+		f.expectStatus("extended", lockRequest{Op: "extend", Token: token, Lease: 0.02, Final: true})
 		f.expectStatus("granted", lockRequest{})
 		f.expectStatus("not-holder", lockRequest{Op: "release", Token: token})
 	},

@@ -172,7 +172,7 @@ func TestRaftWithoutMajority(t *testing.T) {
 				n.kill()
 			}
 			for name, dial := range transports {
-				got, err := survivor.connect(t, dial).do(timeoutContext(t), lockRequest{Op: "acquire", Key: "other"})
+				got, err := survivor.connect(t, dial).do(timeoutContext(t), lockRequest{Op: "acquire", Key: "other", Lease: 30})
 				if err == nil || !strings.Contains(err.Error(), "not served") {
 					t.Errorf("%s: %+v, %v", name, got, err)
 				}

@@ -26,12 +26,12 @@ func TestReleaseByTicketAfterFailover(t *testing.T) {
 				}
 			}
 			expect("granted", "/v1/acquire", map[string]any{"key": "k", "ticket": holder, "lease": longLease.Seconds()})
-			expect("queued", "/v1/acquire", map[string]any{"key": "k", "ticket": waiter, "poll": 0})
+			expect("queued", "/v1/acquire", map[string]any{"key": "k", "lease": 30, "ticket": waiter, "poll": 0})
 			active.kill()
 			active = s.awaitLeader(s.nodesExcept(active)...)
 			expect("cancelled", "/v1/release", map[string]any{"key": "k", "ticket": waiter})
 			expect("released", "/v1/release", map[string]any{"key": "k", "ticket": holder})
-			expect("granted", "/v1/acquire", map[string]any{"key": "k", "try": true})
+			expect("granted", "/v1/acquire", map[string]any{"key": "k", "lease": 30, "try": true})
 		})
 	}
 }

@@ -45,6 +45,7 @@ type lockRequest struct {
 	Shared    bool    `json:"shared,omitempty"`
 	Bound     bool    `json:"bound,omitempty"`
 	Contended bool    `json:"contended,omitempty"`
+	Final     bool    `json:"final,omitempty"` // the native protocol shortens a lease without it
 	Resize    bool    `json:"resize,omitempty"`
 	Value     string  `json:"value,omitempty"`
 	Target    int     `json:"target,omitempty"`

@@ -46,7 +46,7 @@ func TestLaggingSuccessorBesideReleasedNodes(t *testing.T) {
 				if otherDies {
 					newest.stop(syscall.SIGKILL)
 					lagging.awaitOK("/active")
-					lagging.post(http.StatusOK, "/v1/acquire?key=free")
+					lagging.post(http.StatusOK, "/v1/acquire?lease=30&key=free")
 					return
 				}
 				narrow.Store(false)

@@ -129,7 +129,7 @@ func (s *site) expectLocksKept() {
 func (s *site) expectLocksLost() {
 	s.t.Helper()
 	before := s.locks["kept/exclusive"].Holders[0].Token
-	if after := s.machines[0].post(http.StatusOK, "/v1/acquire?key=kept/exclusive&try=1"); after <= before {
+	if after := s.machines[0].post(http.StatusOK, "/v1/acquire?lease=30&key=kept/exclusive&try=1"); after <= before {
 		s.t.Errorf("fencing token %d is not above the previous one, %d", after, before)
 	}
 }

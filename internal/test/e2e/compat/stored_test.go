@@ -85,8 +85,8 @@ func testInstallation(t *testing.T, set storedSet, name string) {
 	active.drainQueues(in.Locks)
 	if in.BuildToken != "" {
 		active.authToken = in.BuildToken
-		active.post(http.StatusOK, "/v1/acquire?key=build/1")
-		active.post(http.StatusForbidden, "/v1/acquire?key=deploy/1")
+		active.post(http.StatusOK, "/v1/acquire?lease=30&key=build/1")
+		active.post(http.StatusForbidden, "/v1/acquire?lease=30&key=deploy/1")
 	}
 }
 
@@ -116,7 +116,7 @@ func TestStoredRaftMember(t *testing.T) {
 		startWithout("raft-member")
 		awaitSync(nodes)
 		before := in.Locks["events/exclusive"].Holders[0].Token
-		if after := nodes[0].post(http.StatusOK, "/v1/acquire?key=events/exclusive&try=1"); after <= before {
+		if after := nodes[0].post(http.StatusOK, "/v1/acquire?lease=30&key=events/exclusive&try=1"); after <= before {
 			t.Errorf("fencing token %d is not above the previous one, %d", after, before)
 		}
 	})

@@ -99,7 +99,7 @@ func (w *setWriter) start(nodes []*node, extraEnv ...string) {
 
 // finish stops the nodes and describes them.
 func (w *setWriter) finish(name string, in *installation, nodes []*node, sig syscall.Signal) {
-	nodes[0].post(http.StatusOK, "/v1/acquire?key=barrier") // returns only after the earlier waiters are durable
+	nodes[0].post(http.StatusOK, "/v1/acquire?lease=30&key=barrier") // returns only after the earlier waiters are durable
 	if len(nodes) > 1 {
 		in.ClusterID = awaitStoredClusterID(nodes)
 	}

@@ -35,7 +35,7 @@ var samplesWithoutWork = []string{
 	`|| echo "exit code $?"`,
 	"key=job&lease=60",
 	"key=jobs/http",
-	"key=job -d poll=1",
+	"key=job -d lease=60 -d poll=1",
 }
 
 // shellSamples returns the samples of the manual and the help that take a lock, by their location.

@@ -41,7 +41,7 @@ func standbyScript(t *testing.T, page string) string {
 	}
 	var s strings.Builder
 	for _, m := range tokenAssignmentPattern.FindAllStringSubmatch(string(text), -1) {
-		fmt.Fprintf(&s, "held=$(curl -fsSL -H 'Accept: text/plain' -d key=%s localhost:7621/v1/acquire)\n", m[1])
+		fmt.Fprintf(&s, "held=$(curl -fsSL -H 'Accept: text/plain' -d key=%s -d lease=60 localhost:7621/v1/acquire)\n", m[1])
 		refused := waitParamPattern.ReplaceAllString(m[0], "wait=0.1") + "\necho worked without the lock\nfi\necho skipped"
 		fmt.Fprintf(&s, "[[ $(sh -c %s) == skipped ]] || exit 1\n", shellQuote(refused))
 		fmt.Fprintf(&s, "curl -fsSL -d key=%s -d token=$held localhost:7621/v1/release\n", m[1])
