@@ -37,7 +37,14 @@ func TestStatusNamesSeparateNodes(t *testing.T) {
 			t.Errorf("%+v", o)
 		}
 	}
+	for flag, addr := range map[string]string{"--addr": a.nativeAddr, "--http": a.httpAddr} {
+		o := runCLI(t.Context(), nil, "status", flag, addr+","+harness.ReserveAddr(t))
+		if !strings.HasPrefix(o.stdout, "Not a cluster: same at "+a.httpAddr+" has no peers, and another listed address does not respond") {
+			t.Errorf("%+v", o)
+		}
+	}
 	for _, args := range [][]string{
+		{"--addr", cluster[0].nativeAddr + "," + harness.ReserveAddr(t)},
 		{"--addr", cluster[0].nativeAddr + "," + cluster[1].nativeAddr},
 		{"--http", a.httpAddr + "," + strings.Replace(a.httpAddr, "127.0.0.1", "localhost", 1)},
 	} {

@@ -34,6 +34,9 @@ type Config struct {
 	// ActiveTimeout is how long requests are retried while nodes respond but none is active, as
 	// during a failover.
 	ActiveTimeout time.Duration
+
+	// Incomplete means that Bases lacks a listed native address, whose HTTP port was not found.
+	Incomplete bool
 }
 
 // Client is a client for a cluster's HTTP API. It is safe for concurrent use.

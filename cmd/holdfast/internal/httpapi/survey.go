@@ -21,7 +21,8 @@ type Survey struct {
 	Best     *NodeView // the active node's view or, without one, the most up-to-date node's
 	Failures []error   // errors of the addresses that were tried first or are unusable, except for nodes known to be down
 
-	// Separate has the nodes at the configured addresses if they are several, and one of them has no peers.
+	// Separate has the nodes at the configured addresses if one of them has no peers, and not every address
+	// has led to it.
 	Separate []*NodeView
 
 	views           []*NodeView
@@ -95,7 +96,8 @@ func (c *Client) SurveyWithin(ctx context.Context, timeout time.Duration) (*Surv
 		}
 		return nil, noActive
 	}
-	if len(s.configured) > 1 && slices.ContainsFunc(s.configured, (*NodeView).HasNoPeers) {
+	mayBeSeveral := len(s.configured) > 1 || len(failed) > 0 || c.cfg.Incomplete
+	if mayBeSeveral && slices.ContainsFunc(s.configured, (*NodeView).HasNoPeers) {
 		s.Separate = s.configured
 	}
 	s.fetchForwardedViews(ctx, c, s.views[0])
