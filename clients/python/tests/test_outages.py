@@ -7,7 +7,7 @@ from unittest import mock
 
 import holdfast
 from holdfast._hold import Hold
-from simulated import NOWHERE
+from simulated import NOWHERE, Link, Request
 from test_reconnect import NetworkTest, Server
 
 ADDRESS = "10.0.0.1"
@@ -111,3 +111,26 @@ class Outages(NetworkTest):
         self.assertEqual(visits.call_count, count)
         await client.close()
         await asyncio.gather(*waits, return_exceptions=True)
+
+    async def test_renewals_are_not_repeated_while_they_wait_in_a_backlog(self) -> None:
+        client, count = self.start(ADDRESS), 80
+        locks = [client.lock(str(token), on_contended=lambda _: None) for token in range(1, count + 1)]
+        for self.node.token, lock in enumerate(locks, 1):
+            self.assertTrue(await lock.acquire())
+        idle_at: dict[Link, float] = {}
+
+        def answer(request: Request) -> None:
+            if request.op == "A":
+                self.node.token = int(request.key)
+            self.node.answer(request)
+
+        def answer_in_turn(request: Request) -> bool:
+            due = idle_at[request.link] = max(idle_at.get(request.link, 0), self.now) + 0.1
+            asyncio.get_running_loop().call_at(due, answer, request)
+            return True
+
+        self.node.hook = answer_in_turn
+        self.node.cut_all()
+        await asyncio.sleep(29)
+        self.assertEqual((len(self.node.requests("A")), len(self.node.requests("E"))), (2 * count, 2 * count))
+        self.assertTrue(all(lock.held for lock in locks))
