@@ -383,6 +383,11 @@ export class Trip {
       return () => void (call.settle = settle);
     });
     let answer = await answerWithin(waitMs + (this.tryMs || TRY_MS * 2 ** Math.min(this.#late, 8)));
+    // A timeout that does not double counts from the latest delivery of the backlog. Otherwise the repeats of thousands of
+    // renewals would lengthen that until the locks are lost.
+    while (answer === LATE && this.tryMs > connection.quietMs && this.#leftMs > 0 && connection.isInBacklog(call, since)) {
+      answer = await answerWithin(this.tryMs - connection.quietMs);
+    }
     while (answer === LATE && this.waitsForBacklog && this.#leftMs > 0 && connection.isInBacklog(call, since)) {
       for (const each of this.#core.roster.connections()) each.doubt(); // there is no time to find dead ones in turn
       answer = await answerWithin(TRY_MS);

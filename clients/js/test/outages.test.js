@@ -116,3 +116,20 @@ outageTest("redirects visit each tied lock once, and no other", async ({ network
   await sleep(1);
   assert.equal(mock.callCount(), 20);
 });
+
+outageTest("renewals are not repeated while they wait in a backlog", async ({ network, node }) => {
+  const client = network.start(ADDRESS);
+  node.hook = () => false;
+  const locks = [];
+  for (; node.token <= 80; node.token++) locks.push(await client.acquire(`held/${node.token}`));
+  const idleAt = new Map();
+  node.hook = (request) => {
+    const due = Math.max(idleAt.get(request.link) ?? 0, request.at) + 100;
+    idleAt.set(request.link, due);
+    setTimeout(() => node.answer(request), due - request.at);
+    return true;
+  };
+  await sleep(29_000);
+  assert.equal(node.requests("E").length, 2 * locks.length);
+  assert.ok(locks.every(({ held }) => held));
+});
