@@ -49,6 +49,15 @@ class Outages(NetworkTest):
         self.node.cut_all()
         self.assertEqual(await asyncio.gather(*waits), [True] * 3)
 
+    async def test_a_grant_ends_the_outage_so_that_the_next_is_logged(self) -> None:
+        client = self.start(ADDRESS, patient=True)
+        for wanted in (1, 2):
+            outage = asyncio.create_task(self.stop(30))
+            await asyncio.sleep(1)
+            async with client.lock("jobs"):
+                self.assertEqual(len(self.warnings), wanted)
+            await outage
+
     async def test_a_redirected_waiter_goes_on(self) -> None:
         (wait,) = await self.queue(self.start(ADDRESS).lock("jobs"))
         self.node.intercept("A", times=0)

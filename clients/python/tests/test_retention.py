@@ -69,6 +69,15 @@ class Retention(SimulatedTest):
         gc.collect()
         self.assertIsNone(reference())
 
+    async def test_a_connection_does_not_keep_a_released_lock(self) -> None:
+        client, _ = await self.connect()
+        async with client.lock("jobs", on_contended=lambda _: None) as lock:
+            reference = weakref.ref(lock)
+        del lock
+        await asyncio.sleep(2)
+        gc.collect()
+        self.assertIsNone(reference())
+
     async def test_expiry_is_reported_in_the_context_of_the_acquire(self) -> None:
         client, _ = await self.connect()
         seen: list[RequestData | None] = []

@@ -63,6 +63,14 @@ class Locks(SyncTest):
         with self.assertRaisesRegex(holdfast.LockLostError, "by an operator"):
             lock.release()
 
+    def test_a_loss_in_a_block_is_logged_despite_a_callback(self) -> None:
+        lost = threading.Event()
+        with self.assertLogs("holdfast", "WARNING") as logs, self.assertRaises(holdfast.LockLostError):
+            with self.client.lock(self.key, on_lost=lambda _: lost.set()) as lock:
+                self.node.ask("/v1/admin/force-release", key=self.key, token=str(lock.token), reason="a test")
+                self.assertTrue(lost.wait(30))
+        self.assertRegex("".join(logs.output), "by an operator")
+
     def test_cancel(self) -> None:
         """A thread that waits is called off by another, and may try again at once."""
         waiting = self.client.lock(self.key)
