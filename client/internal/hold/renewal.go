@@ -33,21 +33,23 @@ func (l *Lease[T, C]) CheckRenewal(now T, detached bool) (queue bool, again T) {
 }
 
 // Renewal describes the request to send for a queued renewal.
-type Renewal[C comparable] struct {
+type Renewal[T Instant, C comparable] struct {
 	Extend  bool          // an extension is due, which also reattaches the lock
 	Timeout time.Duration // it does not grow with each try, because late responses still count
 	Silent  C             // the connection of the previous try, if that is unanswered
+	SentAt  T             // of that try
 }
 
 // PlanRenewal describes the queued renewal. now must be before Until.
-func (l *Lease[T, C]) PlanRenewal(now T) Renewal[C] {
-	return Renewal[C]{Extend: now >= l.DueAt(), Timeout: max(l.Length()/6, minRenewalTimeout), Silent: l.requests.pendingConn}
+func (l *Lease[T, C]) PlanRenewal(now T) Renewal[T, C] {
+	r := l.requests
+	return Renewal[T, C]{Extend: now >= l.DueAt(), Timeout: max(l.Length()/6, minRenewalTimeout), Silent: r.pendingConn, SentAt: r.pendingSince}
 }
 
 // DeferRenewal records that the renewal has left the queue, and allows no other before next. pending
-// is its connection, or zero if it was not sent.
-func (l *Lease[T, C]) DeferRenewal(next T, pending C) {
-	l.requests.queued = false
+// is the connection of a try that was sent at sentAt, or zero if none is in flight.
+func (l *Lease[T, C]) DeferRenewal(next T, pending C, sentAt T) {
+	l.requests.queued, l.requests.pendingSince = false, sentAt
 	l.requests.nextTryAt, l.requests.pendingConn = next, pending
 }
 
