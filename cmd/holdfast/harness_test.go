@@ -38,6 +38,9 @@ func withRace(p harness.Program) harness.Program {
 // pollingNotice begins every run on macOS. Only TestRunSaysThatItPolls sees it.
 const pollingNotice = "holdfast: this system tracks processes by polling, so one that detaches from the command at once can be missed\n"
 
+// tracksByPolling is set on macOS, and with its logic on Linux.
+var tracksByPolling bool
+
 func TestMain(m *testing.M) {
 	if tracksByPolling {
 		holdfast.Tags = "maclogic"

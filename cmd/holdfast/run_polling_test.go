@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const tracksByPolling = true
+func init() { tracksByPolling = true }
 
 func TestRunSaysThatItPolls(t *testing.T) {
 	t.Parallel()

@@ -17,8 +17,6 @@ import (
 	"holdfast/internal/test/harness"
 )
 
-const tracksByPolling = false
-
 // The lock is held until all of the command's descendants have exited.
 func TestRunWaitsForLeftoverProcesses(t *testing.T) {
 	t.Parallel()
