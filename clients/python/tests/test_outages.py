@@ -143,3 +143,44 @@ class Outages(NetworkTest):
         await asyncio.sleep(29)
         self.assertEqual((len(self.node.requests("A")), len(self.node.requests("E"))), (2 * count, 2 * count))
         self.assertTrue(all(lock.held for lock in locks))
+
+    async def hold(self, count: int, bound: bool = False) -> list[holdfast.AsyncLock]:
+        """Returns locks whose first extensions are due in 10 seconds."""
+        client = self.start(ADDRESS)
+        locks = [client.lock(str(token), bound=bound) for token in range(1, count + 1)]
+        for self.node.token, lock in enumerate(locks, 1):
+            self.assertTrue(await lock.acquire())
+        return locks
+
+    async def test_pushes_do_not_delay_the_repeat_of_a_renewal(self) -> None:
+        locks = await self.hold(2)
+        await asyncio.sleep(9.75)
+        self.node.hook = lambda _: True
+        for _ in range(4):
+            self.node.report("ours")
+            await asyncio.sleep(0.5)
+        self.assertEqual(len(self.node.requests("E")), 2 * len(locks))
+
+    async def test_renewals_leave_a_slow_connection_for_one_without_a_backlog(self) -> None:
+        await self.assert_outlast_a_slow_connection(await self.hold(80))
+
+    async def test_renewals_of_bound_locks_leave_it_within_their_window(self) -> None:
+        await self.assert_outlast_a_slow_connection(await self.hold(80, bound=True))
+
+    async def assert_outlast_a_slow_connection(self, locks: list[holdfast.AsyncLock]) -> None:
+        due = self.now
+
+        def answer_slowly(request: Request) -> bool:
+            nonlocal due
+            if request.link is not self.node.links[0]:
+                return False
+            due = max(due, self.now) + 0.9
+            asyncio.get_running_loop().call_at(due, self.node.answer, request)
+            return True
+
+        self.node.hook = answer_slowly
+        await asyncio.sleep(19)
+        slow = [request for request in self.node.requests("E") if request.link is self.node.links[0]]
+        self.assertEqual(len(slow), len(locks) // 2)
+        await asyncio.sleep(10)
+        self.assertEqual(sum(lock.held for lock in locks), len(locks))
