@@ -330,6 +330,7 @@ export class Hold {
     const until = Math.min(this.#lease.heldUntil, began + NO_ACTIVE_MS);
     const trip = new Trip(this.#core, { until, patient: true, urgent: true, background: true });
     trip.tryMs = Math.min(Math.max(this.#lease.lengthMs / 6, LEAST_TRY_MS), TRY_MS); // it need not double: late responses count
+    trip.hurryAt = this.#binding ? 0 : this.#lease.heldUntil - this.#lease.lengthMs / 3; // a bound lock has only its window
     this.#renewing = true;
     try {
       await trip.repeat((connection) => {

@@ -161,6 +161,15 @@ export class Roster {
   }
 
   /**
+   * A usable connection that is idle, or has a response to a request that was sent after `since`.
+   *
+   * @param {number} since
+   */
+  caughtUp(since) {
+    return this.#usable.find(({ pending, answered }) => pending === 0 || answered > since);
+  }
+
+  /**
    * Calls `watcher` at the next change, once. Returns what calls that off.
    *
    * @param {() => void} watcher

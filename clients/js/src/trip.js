@@ -73,6 +73,8 @@ export class Trip {
   unsure = false;
   /** How long each try waits for its response; 0 = TRY_MS, doubling. */
   tryMs = 0;
+  /** From then on, a renewal leaves a backlog for a connection that has caught up. */
+  hurryAt = Infinity;
   /**
    * It is a cleanup, which is not repeated until a later request has overtaken it. There may be thousands, and their repeats
    * would keep a slow link from catching up.
@@ -95,6 +97,7 @@ export class Trip {
   #drops = 0; // connections that were lost with the request; see #dropped
   #droppedAt = -Infinity; // when the last of them was counted
   #late = 0; // requests that were not answered in time
+  #backloggedSince = 0; // of the try that has just left a backlog; 0 = none
   #failuresBefore; // Roster.failures when they began to count
 
   /**
@@ -214,9 +217,11 @@ export class Trip {
    */
   async route() {
     const { roster } = this.#core;
+    const since = this.#backloggedSince;
+    this.#backloggedSince = 0;
     for (;;) {
       this.check();
-      const connection = roster.pick();
+      const connection = (since && roster.caughtUp(since)) || roster.pick();
       if (connection) return connection;
       if (this.#core.closing) throw closedError(); // what works on in the background has nobody left to ask
       this.#since = Math.min(this.#since, runningTime());
@@ -383,10 +388,14 @@ export class Trip {
       return () => void (call.settle = settle);
     });
     let answer = await answerWithin(waitMs + (this.tryMs || TRY_MS * 2 ** Math.min(this.#late, 8)));
-    // A timeout that does not double counts from the latest delivery of the backlog. Otherwise the repeats of thousands of
+    // A timeout that does not double counts from the latest response of the backlog. Otherwise the repeats of thousands of
     // renewals would lengthen that until the locks are lost.
-    while (answer === LATE && this.tryMs > connection.quietMs && this.#leftMs > 0 && connection.isInBacklog(call, since)) {
-      answer = await answerWithin(this.tryMs - connection.quietMs);
+    while (answer === LATE && this.tryMs > connection.stuckMs && this.#leftMs > 0 && connection.isInBacklog(call, since)) {
+      if (now() >= this.hurryAt && this.#core.roster.caughtUp(since)) {
+        this.#backloggedSince = since;
+        break;
+      }
+      answer = await answerWithin(this.tryMs - connection.stuckMs);
     }
     while (answer === LATE && this.waitsForBacklog && this.#leftMs > 0 && connection.isInBacklog(call, since)) {
       for (const each of this.#core.roster.connections()) each.doubt(); // there is no time to find dead ones in turn

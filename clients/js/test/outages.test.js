@@ -117,11 +117,24 @@ outageTest("redirects visit each tied lock once, and no other", async ({ network
   assert.equal(mock.callCount(), 20);
 });
 
-outageTest("renewals are not repeated while they wait in a backlog", async ({ network, node }) => {
+/**
+ * Returns locks whose first extensions are due in 10 seconds.
+ *
+ * @param {Network} network
+ * @param {number} count
+ * @param {boolean} [bound]
+ */
+async function hold(network, count, bound = false) {
   const client = network.start(ADDRESS);
+  const node = network.servers[ADDRESS];
   node.hook = () => false;
   const locks = [];
-  for (; node.token <= 80; node.token++) locks.push(await client.acquire(`held/${node.token}`));
+  for (; node.token <= count; node.token++) locks.push(await client.acquire(`held/${node.token}`, { bound }));
+  return locks;
+}
+
+outageTest("renewals are not repeated while they wait in a backlog", async ({ network, node }) => {
+  const locks = await hold(network, 80);
   const idleAt = new Map();
   node.hook = (request) => {
     const due = Math.max(idleAt.get(request.link) ?? 0, request.at) + 100;
@@ -133,3 +146,31 @@ outageTest("renewals are not repeated while they wait in a backlog", async ({ ne
   assert.equal(node.requests("E").length, 2 * locks.length);
   assert.ok(locks.every(({ held }) => held));
 });
+
+outageTest("pushes do not delay the repeat of a renewal", async ({ network, node }) => {
+  const locks = await hold(network, 2);
+  await sleep(9750);
+  node.hook = () => true;
+  for (let i = 0; i < 4; i++) {
+    node.report("ours");
+    await sleep(500);
+  }
+  assert.equal(node.requests("E").length, 2 * locks.length);
+});
+
+for (const bound of [false, true]) {
+  outageTest(`renewals leave a slow connection for one without a backlog (bound: ${bound})`, async ({ network, node }) => {
+    const locks = await hold(network, 80, bound);
+    let due = 0;
+    node.hook = (request) => {
+      if (request.link !== node.links[0]) return false;
+      due = Math.max(due, request.at) + 900;
+      setTimeout(() => node.answer(request), due - request.at);
+      return true;
+    };
+    await sleep(19_000);
+    assert.equal(node.requests("E").filter(({ link }) => link === node.links[0]).length, locks.length / 2);
+    await sleep(10_000);
+    assert.equal(locks.filter(({ held }) => held).length, locks.length);
+  });
+}
