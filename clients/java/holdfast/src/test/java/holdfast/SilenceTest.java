@@ -71,6 +71,34 @@ class SilenceTest {
         }
     }
 
+    /** The repeats of thousands would lengthen a backlog until the locks are lost. */
+    @Test
+    void unansweredAutomaticExtensionsAreRepeatedOnlyAfterADrop() throws Exception {
+        int locks = 3;
+        active.withholds = false;
+        active.ignoresExtensions = true;
+        for (int i = 0; i < locks; i++) {
+            var unused = client.acquire("held/" + i).hold.extend(600 * SECOND, Extension.Kind.AUTOMATIC);
+        }
+        for (int i = 0; i < 5; i++) {
+            await("a moment without a ping", () -> onLoop(() -> skipSecondIfPending(locks)));
+            client.acquire("later/" + i); // the node has then read all that was sent before
+            assertEquals(locks, active.ignored.get());
+        }
+        active.cut();
+        await("the repeats", () -> active.ignored.get() >= 2 * locks);
+        client.acquire("last");
+        assertEquals(2 * locks, active.ignored.get());
+    }
+
+    private boolean skipSecondIfPending(int requests) {
+        boolean matches = core.pool.pick().pendingCount() == requests;
+        if (matches) {
+            core.loop.paused -= SECOND;
+        }
+        return matches;
+    }
+
     /** The scripted node withholds its response to an acquire, and so to a lookup. */
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
