@@ -54,23 +54,34 @@ func (u *UI) findFate(a Action) fate {
 	}
 	id := cmp.Or(uint64(a.Token), history.WaitID(a.Ticket))
 	records, _ := u.cfg.Node.History().Find(history.Query{Key: a.Key, ID: id, Limit: maxRecentRecords}) // several if a ticket was reused
-	for _, r := range records {
-		if r.Outcome == a.kind().reason {
-			return fate{reason: r.Outcome, at: r.Ended, owner: r.Owner}
-		}
-	}
-	for _, n := range u.cfg.Node.Feed().Recent(feed.Filter{Types: []feed.Type{feed.Forced, feed.Removed}, Key: a.Key}, maxClaimsSearched) {
-		if cmp.Or(uint64(n.Token), n.WaitID) == id { // the history may be off
-			return fate{reason: a.kind().reason, at: n.At, owner: n.Owner}
-		}
-	}
+	done, isDone := u.findActionResult(a, id, records)
+	isGranted := !a.Ticket.IsZero() && slices.ContainsFunc(v.Holders, func(h locks.HolderView) bool { return h.Ticket == a.Ticket })
 	switch {
-	case !a.Ticket.IsZero() && slices.ContainsFunc(v.Holders, func(h locks.HolderView) bool { return h.Ticket == a.Ticket }):
+	case isDone && isGranted: // the ticket was reused, and the form may be for either wait
+		return fate{}
+	case isDone:
+		return done
+	case isGranted:
 		return fate{granted: true}
 	case len(records) > 0:
 		return fate{reason: records[0].Outcome, at: records[0].Ended, owner: records[0].Owner}
 	}
 	return fate{}
+}
+
+// findActionResult searches records, and then the feed, for an end that an operator has caused.
+func (u *UI) findActionResult(a Action, id uint64, records []history.Record) (_ fate, found bool) {
+	for _, r := range records {
+		if r.Outcome == a.kind().reason {
+			return fate{reason: r.Outcome, at: r.Ended, owner: r.Owner}, true
+		}
+	}
+	for _, n := range u.cfg.Node.Feed().Recent(feed.Filter{Types: []feed.Type{feed.Forced, feed.Removed}, Key: a.Key}, maxClaimsSearched) {
+		if cmp.Or(uint64(n.Token), n.WaitID) == id { // the history may be off
+			return fate{reason: a.kind().reason, at: n.At, owner: n.Owner}, true
+		}
+	}
+	return fate{}, false
 }
 
 // findHolder returns the holder that a force release names, or nil.

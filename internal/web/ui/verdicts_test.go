@@ -151,6 +151,33 @@ func TestFormSentAgainHasATrueResult(t *testing.T) {
 	}
 }
 
+// A client may wait again with the ticket of a removed wait. That removal is not the result for its second wait.
+func TestEarlierRemovalIsNotTheResultForAReusedTicket(t *testing.T) {
+	var isStandby atomic.Bool
+	s := newFixture(t, func(c *web.Config) {
+		c.UI.Active = func() node.ActiveNode { return node.ActiveNode{Here: !isStandby.Load()} }
+	})
+	remove := func() (status int) {
+		resp, _ := doRequest(t, s, "POST", "/ui/remove", url.Values{"key": {"k"}, "ticket": {waiterTicket(1)}, "reason": {"stuck"}})
+		return resp.StatusCode
+	}
+	s.hold("k", time.Hour)
+	s.addWaiters("k", 1, 0)
+	if status := remove(); status != http.StatusSeeOther {
+		t.Fatalf("the first removal: %d", status)
+	}
+	s.addWaiters("k", 1, 0)
+	isStandby.Store(true)
+	if status := remove(); status != http.StatusConflict {
+		t.Errorf("a standby, while the ticket waits again: %d", status)
+	}
+	isStandby.Store(false)
+	s.holderSession.Do([]locks.Command{{Op: locks.OpRelease, Key: []byte("k"), Token: s.tokensByKey["k"]}})
+	if status := remove(); status != http.StatusConflict {
+		t.Errorf("once the second wait has been granted: %d", status)
+	}
+}
+
 func TestSignInDuringAFormLeadsToTheKey(t *testing.T) {
 	s := newFixture(t, func(c *web.Config) { c.Auth = auth.NewGuard(nil) })
 	for _, path := range []string{"/ui/force?key=a%26b&token=8", "/ui/remove?key=a%26b&ticket=" + waiterTicket(1)} {
