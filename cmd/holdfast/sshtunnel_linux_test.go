@@ -113,3 +113,14 @@ func TestTokenGoesToLoopbackOnlyWithoutATunnel(t *testing.T) {
 		})
 	}
 }
+
+// Without an auth token there is nothing to protect, so a standby behind a local proxy may redirect to loopback.
+func TestRedirectThroughATunnelIsFollowedWithoutAToken(t *testing.T) {
+	t.Parallel()
+	c := harness.NewCluster(t, 2, harness.SlowFailureDetection)
+	harness.AwaitReady(t, c.Start(t))
+	web := startPortForward(t, "127.0.0.1:0", c.Nodes[1].HTTPAddr)
+	if o := runCLI(t.Context(), nil, "ls", "--http", web.addr); o.code != 0 {
+		t.Errorf("%+v", o)
+	}
+}
