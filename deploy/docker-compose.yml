@@ -3,6 +3,7 @@
 #   docker compose -f deploy/docker-compose.yml up --build        # or docker-compose
 #
 # Dashboards: http://localhost:7621, :7631 and :7641. Native clients: 127.0.0.1:7620,127.0.0.1:7630,127.0.0.1:7640.
+# With an auth token, give the CLI the dashboards' addresses too, in HOLDFAST_HTTP_ADDRS.
 # `make demo` does all of it, and shows what happens when a node dies.
 #
 # With docker-compose 1.29, change things with `down` and `up`: it fails to recreate containers on newer engines.
