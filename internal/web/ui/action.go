@@ -129,9 +129,9 @@ func (u *UI) writeNoAction(w http.ResponseWriter, r *http.Request, action Action
 		page.Text = k.gone + ": " + f.String() + ". Nothing was changed."
 	case active && submitted:
 		page.Title = unknownOutcome
-		page.Text = k.gone + ", and this node has no record of why. If you sent this form more than once, the outcome is unknown."
-	case active:
-		page.Text = k.gone + "."
+		page.Text = k.gone + " according to this node, which has no record of why. If you sent this form more than once, the outcome is unknown."
+	case active: // its table may show a change that is not committed
+		page.Text = k.gone + " according to this node, which has no record of why. If you have sent this form, the outcome is unknown."
 	case submitted:
 		page.Title = unknownOutcome
 		page.Text = "Only the active node can do this. If you sent this form more than once, the outcome is unknown, " +

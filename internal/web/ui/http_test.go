@@ -133,6 +133,9 @@ func TestUnauthenticated(t *testing.T) {
 	if resp, _ := doRequest(t, s, "POST", "/ui/force", form, "X-Holdfast-Auth", "correct-horse"); resp.StatusCode != 403 {
 		t.Errorf("who may not operate forces: %d", resp.StatusCode)
 	}
+	if _, body := doRequest(t, s, "GET", "/ui/force?key=k&token=8", nil); !strings.Contains(body, "the outcome is unknown") {
+		t.Errorf("an end without a record is stated as a fact:\n%s", body)
+	}
 	if v, _, _ := s.node.View([]byte("k"), 1, 1); v.HoldersTotal != 1 {
 		t.Error("the lock is gone")
 	}
