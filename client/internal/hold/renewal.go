@@ -38,12 +38,16 @@ type Renewal[T Instant, C comparable] struct {
 	Timeout time.Duration // it does not grow with each try, because late responses still count
 	Silent  C             // the connection of the previous try, if that is unanswered
 	SentAt  T             // of that try
+	Urgent  bool          // only a third of the lease is left
 }
 
 // PlanRenewal describes the queued renewal. now must be before Until.
 func (l *Lease[T, C]) PlanRenewal(now T) Renewal[T, C] {
 	r := l.requests
-	return Renewal[T, C]{Extend: now >= l.DueAt(), Timeout: max(l.Length()/6, minRenewalTimeout), Silent: r.pendingConn, SentAt: r.pendingSince}
+	return Renewal[T, C]{
+		Extend: now >= l.DueAt(), Timeout: max(l.Length()/6, minRenewalTimeout), Silent: r.pendingConn, SentAt: r.pendingSince,
+		Urgent: now >= l.until-T(l.Length()/3),
+	}
 }
 
 // DeferRenewal records that the renewal has left the queue, and allows no other before next. pending
