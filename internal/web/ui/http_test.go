@@ -133,9 +133,6 @@ func TestUnauthenticated(t *testing.T) {
 	if resp, _ := doRequest(t, s, "POST", "/ui/force", form, "X-Holdfast-Auth", "correct-horse"); resp.StatusCode != 403 {
 		t.Errorf("who may not operate forces: %d", resp.StatusCode)
 	}
-	if _, body := doRequest(t, s, "GET", "/ui/force?key=k&token=8", nil); !strings.Contains(body, "the outcome is unknown") {
-		t.Errorf("an end without a record is stated as a fact:\n%s", body)
-	}
 	if v, _, _ := s.node.View([]byte("k"), 1, 1); v.HoldersTotal != 1 {
 		t.Error("the lock is gone")
 	}
@@ -297,6 +294,9 @@ func TestForceReleaseFormValidation(t *testing.T) {
 	}
 	if v, _, _ := s.node.View([]byte("k"), 1, 1); v.HoldersTotal != 1 {
 		t.Error("the lock is gone")
+	}
+	if _, body := doRequest(t, s, "GET", "/ui/force?key=k&token=8", nil); !strings.Contains(body, "the outcome is unknown") {
+		t.Errorf("an end without a record is stated as a fact:\n%s", body)
 	}
 	resp, _ := doRequest(t, s, "POST", "/ui/force", url.Values{"key": {"k"}, "token": {token}, "typed": {"k"}, "reason": {" incident "}})
 	if to := resp.Header.Get("Location"); resp.StatusCode != 303 || to != "/ui/lock?key=k&done=forced&token="+token {
