@@ -38,7 +38,7 @@ type Renewal[T Instant, C comparable] struct {
 	Timeout time.Duration // it does not grow with each try, because late responses still count
 	Silent  C             // the connection of the previous try, if that is unanswered
 	SentAt  T             // of that try
-	Urgent  bool          // only a third of the lease is left
+	HurryAt T             // from then on, a try that waits in a backlog is repeated on a faster connection
 }
 
 // PlanRenewal describes the queued renewal. now must be before Until.
@@ -46,7 +46,7 @@ func (l *Lease[T, C]) PlanRenewal(now T) Renewal[T, C] {
 	r := l.requests
 	return Renewal[T, C]{
 		Extend: now >= l.DueAt(), Timeout: max(l.Length()/6, minRenewalTimeout), Silent: r.pendingConn, SentAt: r.pendingSince,
-		Urgent: now >= l.until-T(l.Length()/3),
+		HurryAt: l.LostAt() - T(l.Length()/3),
 	}
 }
 
