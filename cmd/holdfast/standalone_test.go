@@ -1,6 +1,8 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -10,10 +12,13 @@ import (
 func TestCommandsRefuseSeparateNodes(t *testing.T) {
 	t.Parallel()
 	a, b := startServer(t, "HOLDFAST_NODE=same"), startServer(t, "HOLDFAST_NODE=same")
-	down := harness.ReserveAddr(t)
+	down, self := harness.ReserveAddr(t), harness.ReserveAddr(t)
+	listsItself := startServer(t, "HOLDFAST_NODE=same", "HOLDFAST_HTTP_ADDR="+self, "HOLDFAST_PEERS=same="+self, "HOLDFAST_CLUSTER_SECRET="+strings.Repeat("s3cr3t", 6))
+	harness.Poll(t, "an active node", func() bool { return listsItself.runCLI("status").code == 0 })
 	for name, args := range map[string][]string{
 		"native":         {"--addr", a.nativeAddr + "," + b.nativeAddr},
 		"HTTP":           {"--http", a.httpAddr + "," + b.httpAddr},
+		"its own peer":   {"--addr", listsItself.nativeAddr + "," + down},
 		"HTTP, one down": {"--http", a.httpAddr + "," + down},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -43,7 +48,12 @@ func TestStatusNamesSeparateNodes(t *testing.T) {
 			t.Errorf("%+v", o)
 		}
 	}
+	token := filepath.Join(t.TempDir(), "token") // with one, the HTTP port is not looked for behind a tunnel
+	if err := os.WriteFile(token, []byte("a-token-that-the-node-ignores"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	for _, args := range [][]string{
+		{"--addr", a.nativeAddr + "," + startTunnel(t, a.nativeAddr), "--auth-token-file", token},
 		{"--addr", cluster[0].nativeAddr + "," + harness.ReserveAddr(t)},
 		{"--addr", cluster[0].nativeAddr + "," + cluster[1].nativeAddr},
 		{"--http", a.httpAddr + "," + strings.Replace(a.httpAddr, "127.0.0.1", "localhost", 1)},

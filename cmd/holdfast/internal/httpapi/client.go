@@ -35,7 +35,7 @@ type Config struct {
 	// during a failover.
 	ActiveTimeout time.Duration
 
-	// Incomplete means that Bases lacks a listed native address, whose HTTP port was not found.
+	// Incomplete means that Bases lacks a listed native address, which has not responded.
 	Incomplete bool
 }
 
