@@ -25,6 +25,6 @@ func main() {
 	release := ReleaseRequest{Key: "job", Token: grant.Token}
 	fmt.Println(must(c.ReleaseWithResponse(ctx, nil, release)).JSON200.Status)
 	fmt.Println(must(c.ReleaseWithResponse(ctx, nil, release)).ApplicationproblemJSON409.Code)
-	fmt.Println(must(c.AcquireWithFormdataBodyWithResponse(ctx, nil, AcquireRequest{Key: "form"})).JSON200.Status)
+	fmt.Println(must(c.AcquireWithFormdataBodyWithResponse(ctx, nil, AcquireRequest{Key: "form", Lease: new(SecondsInput(60))})).JSON200.Status)
 	fmt.Println(must(c.ReadyzWithResponse(ctx, &ReadyzParams{Verbose: true})).JSON200.Checks != nil)
 }

@@ -12,7 +12,7 @@ print("anonymous", acquire.sync(client=Client(url), key="job").code)
 print("ready", bool(readyz.sync(client=Client(url), verbose=True).checks))
 
 grant = acquire.sync(client=client, key="job", lease=60, try_=True)
-print("query", grant.status, acquire.sync(client=client, key="job", try_=True).code)
+print("query", grant.status, acquire.sync(client=client, key="job", lease=60, try_=True).code)
 print(extend.sync(client=client, key="job", token=grant.token, lease="10min", at_least=True).lease > 60)
 print(release.sync(client=client, key="job", token=grant.token).status)
 
