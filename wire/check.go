@@ -19,6 +19,9 @@ func (r *Request) Check() error {
 	if r.Op == OpAcquire {
 		return r.checkAcquire()
 	}
+	if r.Op == OpDisable || r.Op == OpEnable {
+		return r.checkPoolChange()
+	}
 	if r.Op == OpHolders && r.ID == 0 {
 		return argumentErrorf("id: 0; a holders request needs an id, because it is answered out of order")
 	}
@@ -40,7 +43,7 @@ func (r *Request) checkKeyless() error {
 	case OpHello:
 		return r.checkHello()
 	}
-	return argumentErrorf("op: 0x%02x; must be H, A, R, E, C, P or Q", byte(r.Op))
+	return argumentErrorf("op: 0x%02x; must be H, A, R, E, C, P, Q, D or U", byte(r.Op))
 }
 
 // knownFlags returns the flags that are valid for requests of this op.
@@ -57,6 +60,11 @@ func (o Op) knownFlags() Flags {
 }
 
 func (r *Request) checkAcquire() error {
+	if len(r.Resource) > 0 {
+		if err := r.checkPoolAcquire(); err != nil {
+			return err
+		}
+	}
 	if r.Flags&FlagShared != 0 && r.Slots > 1 {
 		return argumentErrorf("slots: %d with SHARED; must be 0 or 1", r.Slots)
 	}

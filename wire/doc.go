@@ -35,12 +35,15 @@
 //	A   acquire  yes  below  lease_ms u32, wait_ms u32, slots u16, ticket 16 bytes, with VALUE: value str,
 //	                         with WEIGHT: weight u16, with RETRY optionally attempt u64 (see Request.Attempt),
 //	                         and after it optionally options u8, and then epoch u64 (see Reply.Epoch);
-//	                         optionally owner str, after all three, which are zero without an attempt
+//	                         optionally owner str, after all three, which are zero without an attempt;
+//	                         and after it optionally resource str, the pattern of an acquire from a pool
 //	R   release  yes  –      token u64, optionally options u8
 //	E   extend   yes  –      token u64, lease_ms u32, optionally options u8
 //	C   cancel   no   –      target u32: the id of a pending acquire of this connection, not 0
 //	P   ping     no   ECHO   –
 //	Q   holders  yes  below  after u64, wait_ms u32; only with an id other than 0
+//	D   disable  yes  –      resource str, reason str
+//	U   enable   yes  –      resource str, disabling u64
 //
 // Auth is the auth token, or empty. Owner is a label for people who look at the
 // server (host and process), software the client's name and version; both are
@@ -64,6 +67,10 @@
 // A holders request has the flags [FlagFollow] and [FlagOwn]. With after other than 0 it is
 // answered when the key's cursor differs from that, or when wait_ms ends.
 //
+// A resource, D and U need [FeaturePools]. An enable with disabling 0 changes nothing, and is
+// answered T with a number if the resource is disabled. An enable with that number ends only that
+// disabling, so a repeat never undoes a later one.
+//
 // Release and extend work from any connection, for the token is enough. Extend
 // sets the lease to lease_ms from now, longer or shorter, and moves the grant to
 // the connection that asked. See [Options] for the optional byte.
@@ -82,8 +89,10 @@
 //	A      A       granted                                     token u64, lease_ms u32: what is left of it, rounded down;
 //	                                                           slot u16 if the grant has one or an epoch follows (65535 = none);
 //	                                                           epoch u64 (optional, 0 = none, see Reply.Epoch);
-//	                                                           more_slots str with a weight above 1 (see SlotNumbers)
-//	A      T       not granted within wait, or TRY and taken   detail str (optional, see Reply.Detail)
+//	                                                           more_slots str with a weight above 1 (see SlotNumbers);
+//	                                                           from a pool, empty more_slots and resource str
+//	A      T       not granted within wait, or TRY and taken   detail str (optional, see Reply.Detail), then
+//	                                                           resource str and reason str (optional, see Reply.Resource)
 //	A      C       withdrawn by a cancel, or its ticket was    replaced u8 (optional, see Reply.Replaced)
 //	               asked for again elsewhere
 //	R      R       released; the next waiter has the key      –
@@ -94,7 +103,9 @@
 //	P      P       pong                                        –
 //	Q      Q H     holders; after H, another frame follows     cursor u64, total u32, slots u16, shared u8,
 //	                                                           holders str (see NextHolder), used u16 (optional, see Reply.Used)
-//	Q      M       moved, as below
+//	D U    D       done                                        –
+//	U      T       the resource is disabled                    disabling u64
+//	Q D U  M       moved, as below
 //	A R E  M       moved: this node is not the active          address str (empty = none known), node str,
 //	                                                           in_doubt u8 (optional, see Reply.InDoubt), then detail str (optional)
 //	any    X       error                                       code u16, message str
@@ -110,7 +121,7 @@
 //	4     bad argument; the message says which, and its limit
 //	5     a limit is reached: keys, waiters, pending requests, connections
 //	6     unavailable for now
-//	7     slots or mode differ from the key's current ones
+//	7     slots or mode differ from the key's current ones; a pool is a mode
 //	8     internal
 //	9     the cluster must be upgraded first
 //

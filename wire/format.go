@@ -23,6 +23,10 @@ func (o Op) String() string {
 		return "ping"
 	case OpHolders:
 		return "holders"
+	case OpDisable:
+		return "disable"
+	case OpEnable:
+		return "enable"
 	case OpError:
 		return "error"
 	case OpLost:
@@ -135,12 +139,15 @@ func (r Request) String() string {
 		}
 	case OpHolders:
 		return string(fmt.Appendf(b, " after=%d wait=%dms flags=%d", r.After, r.WaitMS, r.Flags))
-	case OpRelease:
+	case OpRelease, OpEnable:
 		b = fmt.Appendf(b, " token=%d", r.Token)
 	case OpExtend:
 		b = fmt.Appendf(b, " token=%d lease=%dms", r.Token, r.LeaseMS)
 	case OpCancel:
 		b = fmt.Appendf(b, " target=%d", r.Target)
+	}
+	if len(r.Resource) > 0 {
+		b = fmt.Appendf(b, " resource=%q", r.Resource)
 	}
 	if r.Flags != 0 {
 		b = fmt.Appendf(b, " flags=%v", r.Flags)
@@ -181,6 +188,8 @@ func (r Reply) String() string {
 		}
 	case kindExtended:
 		b = fmt.Appendf(b, " lease=%dms", r.LeaseMS)
+	case kindDisabled:
+		b = fmt.Appendf(b, " token=%d", r.Token)
 	case kindLost:
 		b = fmt.Appendf(b, " token=%d reason=%v", r.Token, r.Reason)
 	case kindContended:
@@ -194,6 +203,9 @@ func (r Reply) String() string {
 		}
 	case kindError:
 		b = fmt.Appendf(b, " code=%d (%v) message=%q", r.Code, r.Code, r.Message)
+	}
+	if len(r.Resource) > 0 {
+		b = fmt.Appendf(b, " resource=%q", r.Resource)
 	}
 	if len(r.Detail) > 0 {
 		b = fmt.Appendf(b, " detail=%q", r.Detail)

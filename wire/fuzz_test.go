@@ -102,7 +102,7 @@ func FuzzReplyDecode(f *testing.F) {
 func FuzzRequestRoundTrip(f *testing.F) {
 	for _, v := range loadVectors(f, "requests.json") {
 		r := v.Frame.toRequest()
-		f.Add(byte(r.Op), byte(r.Flags), r.ID, r.Key, r.Auth, r.Owner, r.Software, r.LeaseMS, r.WaitMS, r.Slots, r.Ticket[:], r.Token, r.Target)
+		f.Add(byte(r.Op), byte(r.Flags), r.ID, r.Key, append(r.Auth, r.Resource...), r.Owner, r.Software, r.LeaseMS, r.WaitMS, r.Slots, r.Ticket[:], r.Token, r.Target)
 	}
 	f.Fuzz(func(t *testing.T, op, flags byte, id uint32, key, auth, owner, software []byte, lease, wait uint32, slots uint16, ticket []byte, token uint64, target uint32) {
 		q := Request{Op: Op(op), Flags: Flags(flags), ID: id, Key: key}
@@ -112,7 +112,7 @@ func FuzzRequestRoundTrip(f *testing.F) {
 		case OpAcquire:
 			q.LeaseMS, q.WaitMS, q.Slots = lease, wait, slots
 			copy(q.Ticket[:], ticket)
-			q.Owner = software
+			q.Owner, q.Resource = software, auth
 			if q.Flags&FlagValue != 0 {
 				q.Value = owner
 			}
@@ -121,6 +121,10 @@ func FuzzRequestRoundTrip(f *testing.F) {
 			}
 		case OpHolders:
 			q.After, q.WaitMS = token, wait
+		case OpDisable:
+			q.Resource, q.Value = auth, owner
+		case OpEnable:
+			q.Resource, q.Token = auth, token
 		case OpRelease:
 			q.Token = token
 		case OpExtend:
@@ -139,7 +143,7 @@ func FuzzRequestRoundTrip(f *testing.F) {
 func FuzzReplyRoundTrip(f *testing.F) {
 	for _, v := range loadVectors(f, "replies.json") {
 		r := v.Frame.toReply()
-		f.Add(byte(r.Op), byte(r.Status), r.ID, r.Key, r.Token, r.LeaseMS, r.Waiters, byte(r.Reason), uint16(r.Code), r.Message, r.Addr, r.Software)
+		f.Add(byte(r.Op), byte(r.Status), r.ID, r.Key, r.Token, r.LeaseMS, r.Waiters, byte(r.Reason), uint16(r.Code), append(r.Message, r.Resource...), r.Addr, r.Software)
 	}
 	f.Fuzz(func(t *testing.T, op, status byte, id uint32, key []byte, token uint64, lease, number uint32, letter byte, code uint16, text1, text2, text3 []byte) {
 		if CheckKey(key) != nil {
@@ -155,10 +159,19 @@ func FuzzReplyRoundTrip(f *testing.F) {
 		case kindGranted:
 			if p.Token, p.LeaseMS = token, lease; letter%2 == 1 {
 				p.Slot, p.HasSlot = code, true
+			} else {
+				p.Resource = truncateText(text1, MaxResourceBytes)
 			}
+		case kindNotGranted:
+			if len(text1) > 0 {
+				p.Resource, p.DisabledFor = truncateText(text1, MaxResourceBytes), truncateText(text2, MaxReasonBytes)
+			}
+		case kindDisabled:
+			p.Token = token
 		case kindHolders, kindMoreHolders:
 			p.Cursor, p.Total, p.Slots, p.Shared = token, number, code, letter%2 == 1
-			p.Holders = AppendHolder(nil, &Holder{Token: token, LeaseMS: lease, Slot: code, HasSlot: true, Owner: text1, Value: text2, AgeMicros: uint64(lease)})
+			p.Holders = AppendHolder(nil, &Holder{Token: token, LeaseMS: lease, Slot: code, HasSlot: true, Owner: text1, Value: text2, AgeMicros: uint64(lease),
+				Resource: truncateText(text3, MaxResourceBytes)})
 		case kindExtended:
 			p.LeaseMS = lease
 		case kindMoved, kindMovedPush:

@@ -14,6 +14,8 @@ type Holder struct {
 	AgeMicros uint64
 	// MoreSlots has the slot numbers after Slot, if the weight is above 1: see SlotNumbers.
 	MoreSlots []byte
+	// Resource is the holder's resource, if the key is a pool.
+	Resource []byte
 }
 
 const (
@@ -34,12 +36,17 @@ func AppendHolder(list []byte, h *Holder) []byte {
 		slot = noSlot
 	}
 	length := holderFixedBytes + 2 + len(owner) + 2 + len(value)
-	withAge := h.AgeMicros != 0 || len(h.MoreSlots) > 0
+	withResource := len(h.Resource) > 0
+	withSlots := withResource || len(h.MoreSlots) > 0
+	withAge := withSlots || h.AgeMicros != 0
 	if withAge {
 		length += 8
 	}
-	if len(h.MoreSlots) > 0 {
+	if withSlots {
 		length += 2 + len(h.MoreSlots)
+	}
+	if withResource {
+		length += 2 + len(h.Resource)
 	}
 	list = binary.BigEndian.AppendUint16(list, uint16(length))
 	list = binary.BigEndian.AppendUint64(list, h.Token)
@@ -50,8 +57,11 @@ func AppendHolder(list []byte, h *Holder) []byte {
 	if withAge {
 		list = binary.BigEndian.AppendUint64(list, h.AgeMicros)
 	}
-	if len(h.MoreSlots) > 0 {
+	if withSlots {
 		list = append(binary.BigEndian.AppendUint16(list, uint16(len(h.MoreSlots))), h.MoreSlots...)
+	}
+	if withResource {
+		list = append(binary.BigEndian.AppendUint16(list, uint16(len(h.Resource))), h.Resource...)
 	}
 	return list
 }
@@ -72,6 +82,7 @@ func NextHolder(list []byte) (h Holder, rest []byte, ok bool) {
 	}
 	if ok && len(f) >= 8 {
 		h.AgeMicros, h.MoreSlots = binary.BigEndian.Uint64(f), readMoreSlots(f[8:])
+		h.Resource = readResource(f[8:])
 	}
 	return h, rest, ok
 }

@@ -17,6 +17,8 @@ const (
 	kindPong
 	kindHolders
 	kindMoreHolders
+	kindDone     // a disable or an enable succeeded
+	kindDisabled // an enable has found a disabling
 	kindMoved
 	kindError
 	kindLost
@@ -49,6 +51,8 @@ var replyKinds = [numKinds]struct {
 	kindPong:           {"pong", 0},
 	kindHolders:        {"listed", holdersHeadBytes + 2},
 	kindMoreHolders:    {"partly listed", holdersHeadBytes + 2},
+	kindDone:           {"done", 0},
+	kindDisabled:       {"disabled", 8},
 	kindMoved:          {"moved", 2 + 2},
 	kindError:          {"error", 2 + 2},
 	kindLost:           {"lost", 8 + 1},
@@ -75,6 +79,8 @@ func kindOf(op Op, status Status) replyKind {
 		return releaseOrExtendKind(op, status)
 	case OpHolders:
 		return holdersKind(status)
+	case OpDisable, OpEnable:
+		return poolChangeKind(op, status)
 	case OpCancel:
 		switch status {
 		case StatusCancelled:
@@ -129,6 +135,18 @@ func releaseOrExtendKind(op Op, status Status) replyKind {
 		return kindExtended
 	case status == StatusNone:
 		return kindNotHolder
+	case status == StatusMoved:
+		return kindMoved
+	}
+	return kindUnknown
+}
+
+func poolChangeKind(op Op, status Status) replyKind {
+	switch {
+	case status == StatusDone:
+		return kindDone
+	case status == StatusDisabled && op == OpEnable:
+		return kindDisabled
 	case status == StatusMoved:
 		return kindMoved
 	}

@@ -12,6 +12,14 @@ func SlotNumbers(lowest uint16, more []byte) []int {
 	return numbers
 }
 
+// readResource returns the optional resource that follows an empty list of slot numbers at the start of f.
+func readResource(f []byte) []byte {
+	if len(f) < 2 || binary.BigEndian.Uint16(f) != 0 {
+		return nil
+	}
+	return readOptionalStr(f[2:])
+}
+
 // readMoreSlots returns the optional list of slot numbers at the start of f. It returns nil if there
 // is none, or if the bytes are not such a list.
 func readMoreSlots(f []byte) []byte {

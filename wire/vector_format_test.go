@@ -61,6 +61,8 @@ type frameFields struct {
 	Shared         *bool           `json:"shared,omitempty"`
 	Holders        *[]holderFields `json:"holders,omitempty"`
 	Used           uint16          `json:"used,omitempty"`
+	Resource       string          `json:"resource,omitempty"`
+	DisabledFor    string          `json:"disabled_for,omitempty"`
 }
 
 type holderFields struct {
@@ -71,6 +73,7 @@ type holderFields struct {
 	Value     string  `json:"value"`
 	AgeMicros uint64  `json:"age_us,omitempty"`
 	MoreSlots []int   `json:"more_slots,omitempty"`
+	Resource  string  `json:"resource,omitempty"`
 }
 
 func unpackSlots(more []byte) []int { return append([]int(nil), SlotNumbers(0, more)[1:]...) }
@@ -92,7 +95,7 @@ func slotIf(has bool, slot uint16) *uint16 {
 func holdersOf(list []byte) *[]holderFields {
 	all := []holderFields{}
 	for h, rest, ok := NextHolder(list); ok; h, rest, ok = NextHolder(rest) {
-		all = append(all, holderFields{h.Token, h.LeaseMS, slotIf(h.HasSlot, h.Slot), string(h.Owner), string(h.Value), h.AgeMicros, unpackSlots(h.MoreSlots)})
+		all = append(all, holderFields{h.Token, h.LeaseMS, slotIf(h.HasSlot, h.Slot), string(h.Owner), string(h.Value), h.AgeMicros, unpackSlots(h.MoreSlots), string(h.Resource)})
 	}
 	return &all
 }
@@ -103,7 +106,7 @@ func listOf(holders *[]holderFields) []byte {
 	}
 	list := []byte{}
 	for _, h := range *holders {
-		list = AppendHolder(list, &Holder{h.Token, h.LeaseMS, derefOrZero(h.Slot), h.Slot != nil, []byte(h.Owner), []byte(h.Value), h.AgeMicros, packSlots(h.MoreSlots)})
+		list = AppendHolder(list, &Holder{h.Token, h.LeaseMS, derefOrZero(h.Slot), h.Slot != nil, []byte(h.Owner), []byte(h.Value), h.AgeMicros, packSlots(h.MoreSlots), []byte(h.Resource)})
 	}
 	return list
 }
@@ -144,7 +147,7 @@ func derefOrZero[T any](p *T) (v T) {
 func bytesOf(s *string) []byte { return []byte(derefOrZero(s)) }
 
 func requestFields(r *Request) *frameFields {
-	f := &frameFields{Op: string(rune(r.Op)), Flags: &r.Flags, ID: r.ID, Key: string(r.Key)}
+	f := &frameFields{Op: string(rune(r.Op)), Flags: &r.Flags, ID: r.ID, Key: string(r.Key), Resource: string(r.Resource)}
 	switch r.Op {
 	case OpHello:
 		f.Version, f.Auth, f.Owner, f.Software = &r.Version, (*hexBytes)(&r.Auth), stringPtr(r.Owner), stringPtr(r.Software)
@@ -165,7 +168,9 @@ func requestFields(r *Request) *frameFields {
 		}
 	case OpHolders:
 		f.After, f.WaitMS = &r.After, &r.WaitMS
-	case OpRelease:
+	case OpDisable:
+		f.DisabledFor = string(r.Value)
+	case OpRelease, OpEnable:
 		f.Token = &r.Token
 	case OpExtend:
 		f.Token, f.LeaseMS = &r.Token, &r.LeaseMS
@@ -184,7 +189,10 @@ func (f *frameFields) toRequest() *Request {
 		Version: derefOrZero(f.Version), Auth: derefOrZero(f.Auth), Owner: bytesOf(f.Owner), Software: bytesOf(f.Software),
 		LeaseMS: derefOrZero(f.LeaseMS), WaitMS: derefOrZero(f.WaitMS), Slots: derefOrZero(f.Slots), Token: derefOrZero(f.Token), Target: derefOrZero(f.Target),
 		Options: derefOrZero(f.Options), Value: bytesOf(f.Value), After: derefOrZero(f.After), Attempt: derefOrZero(f.Attempt), Epoch: f.Epoch,
-		Weight: derefOrZero(f.Weight),
+		Weight: derefOrZero(f.Weight), Resource: []byte(f.Resource),
+	}
+	if r.Op == OpDisable {
+		r.Value = []byte(f.DisabledFor)
 	}
 	if f.Ticket != nil {
 		r.Ticket = Ticket(*f.Ticket)
@@ -194,7 +202,7 @@ func (f *frameFields) toRequest() *Request {
 
 func replyFields(r *Reply) *frameFields {
 	f := &frameFields{Op: string(rune(r.Op)), Status: letterOf(r.Status), ID: r.ID, Key: string(r.Key), Cluster: string(r.Cluster), Epoch: r.Epoch,
-		MoreSlots: unpackSlots(r.MoreSlots), Used: r.Used, Detail: string(r.Detail)}
+		MoreSlots: unpackSlots(r.MoreSlots), Used: r.Used, Detail: string(r.Detail), Resource: string(r.Resource), DisabledFor: string(r.DisabledFor)}
 	switch kindOf(r.Op, r.Status) {
 	case kindWelcome:
 		f.Version, f.Role, f.Node, f.Active = &r.Version, letterOf(r.Role), stringPtr(r.Node), stringPtr(r.Addr)
@@ -205,6 +213,8 @@ func replyFields(r *Reply) *frameFields {
 		f.Token, f.LeaseMS, f.Slot = &r.Token, &r.LeaseMS, slotIf(r.HasSlot, r.Slot)
 	case kindHolders, kindMoreHolders:
 		f.Cursor, f.Total, f.Slots, f.Shared, f.Holders = &r.Cursor, &r.Total, &r.Slots, &r.Shared, holdersOf(r.Holders)
+	case kindDisabled:
+		f.Token = &r.Token
 	case kindExtended:
 		f.LeaseMS = &r.LeaseMS
 	case kindMoved, kindMovedPush:
@@ -247,5 +257,6 @@ func (f *frameFields) toReply() *Reply {
 		HasSlot: f.Slot != nil, Slot: derefOrZero(f.Slot), Cursor: derefOrZero(f.Cursor), Total: derefOrZero(f.Total),
 		Slots: derefOrZero(f.Slots), Shared: derefOrZero(f.Shared), Holders: listOf(f.Holders), Epoch: f.Epoch,
 		MoreSlots: packSlots(f.MoreSlots), Used: f.Used, Detail: append([]byte(nil), f.Detail...),
+		Resource: []byte(f.Resource), DisabledFor: []byte(f.DisabledFor),
 	}
 }

@@ -197,7 +197,7 @@ func TestVectorsAreComplete(t *testing.T) {
 		}
 	}
 	for _, row := range []string{"HA", "AA", "AT", "AC", "RR", "EE", "RN", "EN", "CC", "CN", "PP", "AM", "RM", "EM", "QQ", "QH", "QM",
-		"HX", "AX", "RX", "EX", "CX", "PX", "XX", "L\x00", "M\x00", "W\x00"} {
+		"DD", "UD", "UT", "DM", "UM", "HX", "AX", "RX", "EX", "CX", "PX", "XX", "L\x00", "M\x00", "W\x00"} {
 		if !replies[[2]byte{row[0], row[1]}] {
 			t.Errorf("reply %q has no golden frame", row)
 		}
@@ -232,14 +232,14 @@ func checkPrefixes(t *testing.T, frame []byte, decode func([]byte) (int, error))
 
 // normalizeRequest makes requests comparable by turning empty slices into nil.
 func normalizeRequest(r Request) Request {
-	for _, b := range []*[]byte{&r.Key, &r.Auth, &r.Owner, &r.Software, &r.Value} {
+	for _, b := range []*[]byte{&r.Key, &r.Auth, &r.Owner, &r.Software, &r.Value, &r.Resource} {
 		*b = append([]byte(nil), *b...)
 	}
 	return r
 }
 
 func normalizeReply(r Reply) Reply {
-	for _, b := range []*[]byte{&r.Key, &r.Message, &r.Addr, &r.Node, &r.Software, &r.ActiveNode, &r.Holders} {
+	for _, b := range []*[]byte{&r.Key, &r.Message, &r.Addr, &r.Node, &r.Software, &r.ActiveNode, &r.Holders, &r.Resource, &r.DisabledFor} {
 		*b = append([]byte(nil), *b...)
 	}
 	return r
