@@ -56,12 +56,13 @@ type result struct {
 	conn       *conn    // the connection that the call used
 	binding    *binding // for a grant or extension: the connection's liveness tracker for bound locks
 	status     wire.Status
-	inDoubt    bool   // for a redirect: see wire.Reply.InDoubt
-	replaced   bool   // for a cancelled acquire: see wire.Reply.Replaced
-	slot       uint16 // for a grant: the slot number plus 1; 0 = none
-	moreSlots  string // for a grant: see wire.Reply.MoreSlots
-	holder     string // for an acquire that was not granted: see wire.Reply.Detail
-	epoch      uint64 // for a grant or extension: see wire.Reply.Epoch
+	inDoubt    bool     // for a redirect: see wire.Reply.InDoubt
+	replaced   bool     // for a cancelled acquire: see wire.Reply.Replaced
+	slot       uint16   // for a grant: the slot number plus 1; 0 = none
+	moreSlots  string   // for a grant: see wire.Reply.MoreSlots
+	resource   string   // for a grant from a pool
+	refusal    *refusal // for an acquire that was not granted
+	epoch      uint64   // for a grant or extension: see wire.Reply.Epoch
 	token      uint64
 	leaseMS    uint32
 	notBefore  instant // the server produced the response no earlier than this
@@ -82,7 +83,7 @@ func (cl *call) servedByActive() bool {
 	if !cl.res.isFinal() {
 		return false
 	}
-	return cl.op == wire.OpAcquire || cl.op == wire.OpRelease || cl.op == wire.OpExtend || cl.op == wire.OpHolders
+	return cl.op != wire.OpPing && cl.op != wire.OpCancel && cl.op != wire.OpHello
 }
 
 // callPool recycles calls with their channels. Each client has its own, so that a channel made in

@@ -9,7 +9,7 @@ import (
 func TestReusedCallHasNothingOfItsLastRequest(t *testing.T) {
 	var pool callPool
 	cl := &call{
-		handler: ignoreResult{}, pingEvery: 1, deadline: 1, res: result{holder: "earlier"}, userTicket: true, cancelAfterSend: true, keyState: new(KeyState),
+		handler: ignoreResult{}, pingEvery: 1, deadline: 1, res: result{resource: "earlier"}, userTicket: true, cancelAfterSend: true, keyState: new(KeyState),
 	}
 	pool.put(cl)
 	if !reflect.DeepEqual(cl, new(call)) {

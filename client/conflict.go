@@ -8,7 +8,7 @@ import (
 
 // A server that does not know a lock, such as one that has restarted without a journal, can grant
 // its key to the same client again. That proves the loss of the earlier lock, which is then reported
-// before the new grant. Two grants of a semaphore are not compared.
+// before the new grant. Two grants of a semaphore are not compared, nor those of different resources of a pool.
 
 // keyIndex holds, for each key, the first of a list of its locks. Those that are still held do not
 // conflict with each other. It is guarded by registry.mu.
@@ -46,7 +46,7 @@ func (x keyIndex) remove(l *Lock) {
 // conflicts returns the locks that no server would grant together with l.
 func (x keyIndex) conflicts(l *Lock) (found []*Lock) {
 	for other := x[l.key]; other != nil; other = other.nextOfKey {
-		if other.endErr.Load() != nil {
+		if other.endErr.Load() != nil || l.hasOtherResourceThan(other) {
 			continue
 		}
 		if l.canShareKeyWith(other) { // and so with the rest
@@ -55,6 +55,11 @@ func (x keyIndex) conflicts(l *Lock) (found []*Lock) {
 		found = append(found, other)
 	}
 	return found
+}
+
+func (l *Lock) hasOtherResourceThan(other *Lock) bool {
+	mine, theirs := l.Resource(), other.Resource()
+	return mine != theirs && mine != "" && theirs != ""
 }
 
 func (l *Lock) canShareKeyWith(other *Lock) bool {

@@ -37,9 +37,6 @@ func TestWhichLocksAreExtended(t *testing.T) {
 		"TryAcquire": plain(func(h *harness, o ...AcquireOption) (*Lock, error) {
 			return h.client.TryAcquire(h.Context(), "k", o...)
 		}),
-		"AcquireAny": plain(func(h *harness, o ...AcquireOption) (*Lock, error) {
-			return h.client.AcquireAny(h.Context(), []string{"k"}, o...)
-		}),
 		"AcquireAll": plain(func(h *harness, o ...AcquireOption) (*Lock, error) {
 			return first(h.client.AcquireAll(h.Context(), []string{"k"}, o...))
 		}),

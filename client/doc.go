@@ -51,8 +51,12 @@
 //
 // [Client.AcquireAll] takes all of several keys or none, without deadlock.
 // [Client.TryAcquireEach] takes those that are free. Both batch their requests,
-// which is much cheaper than a goroutine per key. [Client.AcquireAny] takes exactly
-// one of several keys, such as any free test device.
+// which is much cheaper than a goroutine per key.
+//
+// # Pools
+//
+// [WithResource] takes one of the named resources of a key, such as any free test device.
+// [Client.Disable] takes one out of service, until [Client.Enable].
 //
 // # Connections
 //

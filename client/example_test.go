@@ -99,26 +99,6 @@ func ExampleClient_AcquireAll() {
 	// Output: in time to move money: true
 }
 
-// A test needs any free device. One is out of service, because someone holds its key.
-func ExampleClient_AcquireAny() {
-	runExample(func(ctx context.Context, _ string, c *client.Client) error {
-		repair, err := c.Acquire(ctx, "devices/1")
-		if err != nil {
-			return err
-		}
-		defer repair.Release(ctx)
-
-		lock, err := c.AcquireAny(ctx, []string{"devices/1", "devices/2"}, client.WithWait(time.Minute))
-		if err != nil {
-			return err
-		}
-		defer lock.Release(ctx)
-		fmt.Println("testing on", lock.Key())
-		return nil
-	})
-	// Output: testing on devices/2
-}
-
 // A worker takes the jobs that are free.
 func ExampleClient_TryAcquireEach() {
 	runExample(func(ctx context.Context, _ string, c *client.Client) error {

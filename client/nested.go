@@ -63,10 +63,11 @@ func hasOwnDeadline(ctx context.Context, b *blockContext) bool {
 	return !own.Equal(shared)
 }
 
-// excludes reports whether the block's key cannot also be granted as sp specifies. It does not judge semaphores.
+// excludes reports whether the block's key cannot also be granted as sp specifies. It does not judge
+// semaphores, or wildcards, which never equal a resource's name.
 func (b *blockContext) excludes(sp *acquireSpec) bool {
 	bothShared := b.lock.flags&sp.flags&wire.FlagShared != 0
-	return b.lock.slots <= 1 && sp.slots <= 1 && !bothShared && sp.ticket != b.ticket
+	return b.lock.slots <= 1 && sp.slots <= 1 && !bothShared && sp.resource == b.lock.Resource() && sp.ticket != b.ticket
 }
 
 // sharesLocksWith reports whether both clients are known to use one node or one cluster. It waits

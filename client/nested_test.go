@@ -66,14 +66,6 @@ func TestNestedCalls(t *testing.T) {
 			_, err := h.client.AcquireAll(ctx, []string{"a", "k"})
 			return err
 		}, true},
-		"any of one key": {func(h *harness, ctx context.Context) error {
-			_, err := h.client.AcquireAny(ctx, []string{"k"})
-			return err
-		}, true},
-		"any of two keys": {func(h *harness, ctx context.Context) error {
-			_, err := h.client.AcquireAny(ctx, []string{"k", "a"})
-			return err
-		}, false},
 		"another key": {func(h *harness, ctx context.Context) error { return h.client.Do(ctx, "a", workFor(0)) }, false},
 		"a try": {func(h *harness, ctx context.Context) error {
 			_, err := h.client.TryAcquire(ctx, "k")

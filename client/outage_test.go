@@ -87,10 +87,6 @@ func TestUnlimitedWaitOutlastsAnOutage(t *testing.T) {
 			_, err := c.AcquireAll(ctx, []string{"a", "b"})
 			return err
 		},
-		"AcquireAny": func(ctx context.Context, c *Client) error {
-			_, err := c.AcquireAny(ctx, []string{"a", "b"})
-			return err
-		},
 	} {
 		for outage, start := range outages {
 			t.Run(form+"/"+outage, func(t *testing.T) {

@@ -13,5 +13,6 @@
 // a stale holder can write in between, and that update is lost.
 //
 // Fence exclusive locks only. The holders of a shared lock or a semaphore have different tokens at the same time, and only
-// the highest would be accepted.
+// the highest would be accepted. So have the holders of a pool: name its fences by key and resource together, as in
+// lock.Key() + "/" + lock.Resource().
 package fence

@@ -47,17 +47,14 @@ func TestBlockedCommandNamesTheHolders(t *testing.T) {
 		"run staging --wait 10ms -- true":        `^holdfast: "staging" was not granted within 10ms\n  "staging" is ` + held + `\n$`,
 		"run a --also-key staging --try -- true": `^holdfast: "staging" is taken\n  "staging" is ` + held + `\n$`,
 		"acquire data --lease=10m --try":         `is held (by r\d for \S+ with the value "note",? ){3}and by 1 other\n$`,
-
-		"run r1 --or-key staging --or-key r2 --or-key r3 --try -- true": `"r2" and 1 more are all taken\n  "r1" .*\n  "staging" is ` + held + `\n  "r2" .*\n$`,
 	} {
 		s.startCLI("", strings.Fields(ci+" "+command)...).wait().want(t, exitNotAcquired, want)
 		s.startCLI("", strings.Fields(ci+" -q "+command)...).wait().want(t, exitNotAcquired, `^$`)
 		s.startCLI("", strings.Fields(blind+" "+command)...).wait().want(t, exitNotAcquired, `^holdfast: .*(taken|10ms)\n$`)
 	}
-	one, pool := s.startCLI("", ci, "acquire", "staging", "--lease=10m"), s.startCLI("", ci, "run", "r1", "--or-key", "staging", "--", "true")
-	harness.Poll(t, "the messages of the long waits", func() bool {
-		return regexp.MustCompile(`^holdfast: waiting for "staging", `+held).MatchString(one.stderr.String()) &&
-			regexp.MustCompile(`^holdfast: waiting for one of "r1", "staging"\n  "r1" .*\n  "staging" is `+held).MatchString(pool.stderr.String())
+	one := s.startCLI("", ci, "acquire", "staging", "--lease=10m")
+	harness.Poll(t, "the message of the long wait", func() bool {
+		return regexp.MustCompile(`^holdfast: waiting for "staging", ` + held).MatchString(one.stderr.String())
 	})
 	if log := s.process.Log.Text(); strings.Contains(log, "not allowed") {
 		t.Errorf("a lookup was refused:\n%s", log)
@@ -68,12 +65,10 @@ func TestHoldersAreNamedWithoutTheHTTPPort(t *testing.T) {
 	harness.Slow(t) // the lookup gives up after less than a second of real time
 	t.Parallel()
 	s, as := startServerWithTokens(t, "ci=lock,read", "cron=lock")
-	for _, key := range []string{"a", "b"} {
-		s.mustRunCLI(as["cron=lock"], "acquire", key, "--lease=10m", "--owner", "first")
-	}
+	s.mustRunCLI(as["cron=lock"], "acquire", "a", "--lease=10m", "--owner", "first")
 	for _, token := range as { // without the read scope, the holds of the same identity are named
-		s.runCLI(token, "run", "a", "--or-key", "b", "--try", "--addr", s.nativeAddr, "--http", harness.ReserveAddr(t), "--", "true").
-			want(t, exitNotAcquired, `all taken\n  "a" is held by first for \S+\n  "b" is held by first for \S+\n$`)
+		s.runCLI(token, "run", "a", "--try", "--addr", s.nativeAddr, "--http", harness.ReserveAddr(t), "--", "true").
+			want(t, exitNotAcquired, `is taken\n  "a" is held by first for \S+\n$`)
 	}
 }
 

@@ -64,7 +64,7 @@ func TestRunExitCodes(t *testing.T) {
 		"kill-after beyond any lease":         {[]string{"--kill-after", "2000000h", "--", "true"}, 125, "a third of the lease"},
 		"kill-after only for --max-hold":      {[]string{"--on-lost", "kill", "--lease", "47s", "--kill-after", "9h", "--", "true"}, 0, ""},
 		"list of keys":                        {[]string{"--also-key", "a,b", "--", "true"}, 125, `--also-key: "a,b" looks like a list`},
-		"flag as a key":                       {[]string{"--or-key", "--try", "--", "true"}, 125, `--or-key: "--try" looks like a flag`},
+		"flag as a key":                       {[]string{"--also-key", "--try", "--", "true"}, 125, `--also-key: "--try" looks like a flag`},
 		"escaped key":                         {append([]string{"--also-key", `\-a\,b`}, shellArgs(`echo "$HOLDFAST_RUN_KEYS" >&2`)...), 0, "job\n-a,b\n"},
 	} {
 		t.Run(name, func(t *testing.T) {

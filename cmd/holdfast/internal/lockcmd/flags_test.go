@@ -22,7 +22,7 @@ func TestAdviceForAuthErrors(t *testing.T) {
 	for code, want := range map[wire.Code]string{wire.CodeNotAllowed: adviceScope, wire.CodeUnauthenticated: adviceAuth} {
 		for _, err := range []error{
 			cli.WithAdvice(&session.ServerError{Code: code}),
-			new(Flags).ExplainError(t.Context(), Keys{"job"}, &client.ServerError{Code: code}),
+			new(Flags).ExplainError(t.Context(), "job", &client.ServerError{Code: code}),
 		} {
 			if !strings.HasSuffix(err.Error(), want) {
 				t.Errorf("%v: %v; want %s", code, err, want)
@@ -36,7 +36,7 @@ func TestAdviceForAuthErrors(t *testing.T) {
 func TestExpiredGrantIsReportedAsExpired(t *testing.T) {
 	late := errors.Join(client.ErrNotAcquired, &client.LostError{Key: "job", Token: 8, Reason: client.LostExpired})
 	for _, wait := range []time.Duration{-1, 0, time.Minute} {
-		err := (&Flags{Wait: wait}).ExplainError(t.Context(), Keys{"job"}, late)
+		err := (&Flags{Wait: wait}).ExplainError(t.Context(), "job", late)
 		code := cli.NewApp("test", nil, nil, io.Discard).ReportError(err)
 		if code != cli.ExitNotAcquired || !strings.Contains(err.Error(), "its lease expired") {
 			t.Errorf("wait %v: %v", wait, err)

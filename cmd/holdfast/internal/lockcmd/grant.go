@@ -68,7 +68,7 @@ func withGrant(ctx context.Context, a *cli.App, args []string, owner string, lea
 	case errors.Is(err, client.ErrNotHeld):
 		err = cli.ExitWith(cli.ExitLost, fmt.Errorf("token %d does not hold %q: the lease expired, the lock was released, or the token is wrong", token, key))
 	}
-	return (&Flags{Lease: lease}).ExplainError(ctx, Keys{key}, err)
+	return (&Flags{Lease: lease}).ExplainError(ctx, key, err)
 }
 
 var errNoHold = errors.New("no hold matches")

@@ -50,28 +50,18 @@ func parseRunHolds(text string) (holds []runHold) {
 
 // checkNesting refuses an unlimited wait for a lock that only an enclosing run could free, because
 // that run waits for this command.
-func (f *Flags) checkNesting(ctx context.Context, c *client.Client, holds []runHold, wanted []Keys) error {
+func (f *Flags) checkNesting(ctx context.Context, c *client.Client, holds []runHold, wanted []string) error {
 	if f.Wait >= 0 || f.Slots > 1 {
 		return nil
 	}
 	holds = slices.DeleteFunc(holds, func(h runHold) bool { return (h.shared && f.shared) || !h.isRunAlive() })
-	for _, keys := range wanted {
+	for _, h := range holds {
 		// The server is asked last, because it then sends the run no notices until the run's next extension.
-		if keys.allHave(holds, func(runHold) bool { return true }) && keys.allHave(holds, func(h runHold) bool { return h.isHeld(ctx, c) }) {
-			return fmt.Errorf("an enclosing run holds %s and is not reentrant, so this command would wait for ever", keys.list())
+		if slices.Contains(wanted, h.key) && h.isHeld(ctx, c) {
+			return fmt.Errorf("an enclosing run holds %q and is not reentrant, so this command would wait for ever", h.key)
 		}
 	}
 	return nil
-}
-
-// allHave reports whether each key has a hold that counts.
-func (ks Keys) allHave(holds []runHold, counts func(runHold) bool) bool {
-	for _, key := range ks {
-		if !slices.ContainsFunc(holds, func(h runHold) bool { return h.key == key && counts(h) }) {
-			return false
-		}
-	}
-	return true
 }
 
 // isRunAlive is false in a daemon that the run has left behind. The grant can outlast the run, as

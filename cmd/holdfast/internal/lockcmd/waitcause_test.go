@@ -43,7 +43,7 @@ func TestCauseOfAWait(t *testing.T) {
 			fmt.Fprintf(w, "{%s}", fields[r.URL.Path])
 		}))
 		a := cli.NewApp("test", []string{"HOLDFAST_HTTP_ADDRS=" + node.URL}, io.Discard, io.Discard)
-		got := NewWaitExplainer(a, &Flags{Owner: "me", weight: 1}).describeQueue(t.Context(), Keys{"job"})
+		got := NewWaitExplainer(a, &Flags{Owner: "me", weight: 1}).describeQueue(t.Context(), "job")
 		node.Close()
 		if !regexp.MustCompile(c.want).MatchString(got) {
 			t.Errorf("%s: %q does not match %q", name, got, c.want)

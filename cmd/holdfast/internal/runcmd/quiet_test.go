@@ -17,7 +17,7 @@ import (
 
 func TestQuietHidesOnlyATakenKey(t *testing.T) {
 	explain := func(wait time.Duration, causes ...error) error {
-		return (&lockcmd.Flags{Wait: wait}).ExplainError(t.Context(), lockcmd.Keys{"job"}, errors.Join(append(causes, client.ErrNotAcquired)...))
+		return (&lockcmd.Flags{Wait: wait}).ExplainError(t.Context(), "job", errors.Join(append(causes, client.ErrNotAcquired)...))
 	}
 	for name, c := range map[string]struct {
 		err  error

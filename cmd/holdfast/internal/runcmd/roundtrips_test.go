@@ -54,24 +54,22 @@ func distantClient(t *testing.T, server *holdfasttest.Server) *client.Client {
 
 func TestNamingHoldersTakesOneRoundTrip(t *testing.T) {
 	for name, tc := range map[string]struct {
-		keys        lockcmd.Keys
 		owner       string
 		stall, took time.Duration
 		named       int
 	}{
-		"one key":      {lockcmd.Keys{"a"}, "first", 0, roundTrip, 1},
-		"several keys": {lockcmd.Keys{"a", "b", "c", "d"}, "first", 0, roundTrip, 3},
-		"no label":     {lockcmd.Keys{"a"}, "", 0, roundTrip, 1},
-		"no response":  {lockcmd.Keys{"a", "b"}, "first", time.Hour, 900 * time.Millisecond, 0},
+		"one key":     {"first", 0, roundTrip, 1},
+		"no label":    {"", 0, roundTrip, 1},
+		"no response": {"first", time.Hour, 900 * time.Millisecond, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				server, flags := holdfasttest.New(t), &lockcmd.Flags{Lease: time.Minute}
-				if _, err := server.Client(client.WithOwner(tc.owner)).AcquireAll(t.Context(), tc.keys); err != nil {
+				if _, err := server.Client(client.WithOwner(tc.owner)).Acquire(t.Context(), "a"); err != nil {
 					t.Fatal(err)
 				}
 				c := distantClient(t, server)
-				_, taken := flags.Acquire(t.Context(), c, tc.keys)
+				_, taken := flags.Acquire(t.Context(), c, "a")
 				server.SetDelay(tc.stall)
 				began := time.Now()
 				explainer := lockcmd.NewWaitExplainer(cli.NewApp("test", nil, io.Discard, io.Discard), flags)

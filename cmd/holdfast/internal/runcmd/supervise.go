@@ -21,7 +21,7 @@ type runner struct {
 	app               *cli.App
 	flags             *runFlags
 	environ           []string // see App.JobEnviron
-	keys              []string // in the order given; with --or-key, only the granted one from then on
+	keys              []string // in the order given
 	locks             runLocks // in ascending order
 	ahead             lookahead
 	lost              context.Context // ends when the first lock ends

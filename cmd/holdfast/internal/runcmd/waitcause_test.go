@@ -34,7 +34,7 @@ func TestWhenAWaitIsExplained(t *testing.T) {
 			x := lockcmd.NewWaitExplainer(a, &lockcmd.Flags{Wait: c.wait})
 			locks := holdfasttest.New(t).Client()
 			began, got := time.Now(), ""
-			stop := x.Start(t.Context(), locks, lockcmd.Keys{"job"}, func(format string, args ...any) {
+			stop := x.Start(t.Context(), locks, "job", func(format string, args ...any) {
 				got += time.Since(began).String() + strings.TrimPrefix(fmt.Sprintf(format, args...), "waiting for") + ";"
 			})
 			r := &runner{explainer: x}

@@ -79,11 +79,11 @@ func runCanary(ctx context.Context, a *cli.App, cfg canary.Config, duration time
 	}
 	lockOpts := lockcmd.Flags{Lease: cfg.Lease, Wait: -1}
 	if err := a.AwaitReachable(ctx, c, false); err != nil {
-		return lockOpts.ExplainError(ctx, lockcmd.Keys{""}, err)
+		return lockOpts.ExplainError(ctx, "", err)
 	}
 	result, err := canary.Run(ctx, c, cfg)
 	if err != nil {
-		return lockOpts.ExplainError(ctx, lockcmd.Keys{""}, err)
+		return lockOpts.ExplainError(ctx, "", err)
 	}
 	if output == cli.OutputJSON {
 		err = display.WriteJSON(a.Stdout, result)

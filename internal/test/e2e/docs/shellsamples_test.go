@@ -19,11 +19,10 @@ import (
 )
 
 var (
-	takesLockPattern   = regexp.MustCompile(`holdfast (run|acquire) |v1/acquire|post acquire`)
-	sampleKeyPattern   = regexp.MustCompile(`(holdfast (?:run|acquire|release) |key=)(?:"jobs/[^"]+"|[\w/-]+)`)
-	sampleOrKeyPattern = regexp.MustCompile(`--or-key (\S+)`)
-	sampleWaitPattern  = regexp.MustCompile(`(--wait |wait=)\w+`)
-	sampleWorkPattern  = regexp.MustCompile(`(?m)( -- ).*?( \|\| .*)?$|^\./deploy\.sh.*|echo "work[^"]*"`)
+	takesLockPattern  = regexp.MustCompile(`holdfast (run|acquire) |v1/acquire|post acquire`)
+	sampleKeyPattern  = regexp.MustCompile(`(holdfast (?:run|acquire|release) |key=)(?:"jobs/[^"]+"|[\w/-]+)`)
+	sampleWaitPattern = regexp.MustCompile(`(--wait |wait=)\w+`)
+	sampleWorkPattern = regexp.MustCompile(`(?m)( -- ).*?( \|\| .*)?$|^\./deploy\.sh.*|echo "work[^"]*"`)
 	// What precedes a command in a transcript, a crontab, a systemd unit and a workflow.
 	commandPrefixPattern = regexp.MustCompile(`^(\$ |(\S+ \* \* \* \* )|ExecStart=| *run: )`)
 )
@@ -90,9 +89,6 @@ func TestShellSamples(t *testing.T) {
 	keys := 0
 	for location, text := range shellSamples(t) {
 		text = sampleWorkPattern.ReplaceAllString(local.Replace(text), "${1}work$2")
-		for _, other := range sampleOrKeyPattern.FindAllStringSubmatch(text, -1) { // leaves only the trial's own key
-			r.start("holdfast acquire -q --try --lease 1h " + other[1] + " || [ $? = 75 ]").expectExit(0)
-		}
 		shells := []string{"bash +e", "bash -e"}
 		if strings.Contains(text, "holdfast acquire") {
 			shells = append(shells, "sh +e", "sh -e") // their traps differ

@@ -3,7 +3,6 @@
 package compat
 
 import (
-	"net/http"
 	"os/exec"
 	"strings"
 	"testing"
@@ -11,9 +10,9 @@ import (
 	"holdfast/internal/test/harness"
 )
 
-// --or-key, the holder in a message and release --owner need nothing new from a server. The CLI knows
+// The holder in a message and release --owner need nothing new from a server. The CLI knows
 // only a standby, which forwards.
-func TestNamedResourcesOnReleasedNodes(t *testing.T) {
+func TestHoldsByHandOnReleasedNodes(t *testing.T) {
 	withPrevious(t, func(t *testing.T, released version) {
 		nodes := startCluster(t, released, ackMode, "HOLDFAST_NATIVE_STANDBY=forward", "HOLDFAST_HTTP_STANDBY=forward")
 		start := func(command string) *harness.Process {
@@ -31,16 +30,13 @@ func TestNamedResourcesOnReleasedNodes(t *testing.T) {
 			t.Helper()
 			harness.Poll(t, "the queue of "+key, func() bool { return nodes[0].inspectKey(key).WaitersTotal == want })
 		}
-		nodes[0].post(http.StatusOK, "/v1/acquire?key=dev/1&lease=600")
 		expect(start("acquire dev/2 --owner on-call --value repair --lease 10m"), 0, "")
-		job := start("run dev/1 --or-key dev/2 --lease 10m -- printenv HOLDFAST_KEY")
-		awaitWaiters("dev/1", 1)
+		job := start("run dev/2 --lease 10m -- printenv HOLDFAST_KEY")
 		awaitWaiters("dev/2", 1)
 		harness.Poll(t, "the holder's value in the message", func() bool { return strings.Contains(job.Log.Text(), `with the value "repair"`) })
-		expect(start("run dev/1 --or-key dev/2 --wait 50ms -- true"), 75, "was granted within")
+		expect(start("run dev/2 --wait 50ms -- true"), 75, "was granted within")
 		expect(start("release dev/2 --owner on-call"), 0, "")
 		expect(job, 0, "\ndev/2")
-		awaitWaiters("dev/1", 0)
 		expect(start("acquire dev/2 --lease=30s --try"), 0, "")
 	})
 }
