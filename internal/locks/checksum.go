@@ -6,8 +6,8 @@ import "encoding/binary"
 // same events, or a snapshot of them. It is maintained incrementally as a sum over the current
 // claims, so their order and history do not matter.
 //
-// It covers the grants and the waiters with tickets, their keys, modes, weights and slots, the cluster
-// version, and the range of tombstone indexes. It omits deadlines, which each node measures on its
+// It covers the grants and the waiters with tickets, their keys, modes, weights and slots, the pools'
+// lists, the cluster version, and the range of tombstone indexes. It omits deadlines, which each node measures on its
 // own clock. It also omits queue order, origins and the tombstones' tokens: these are set once by an event, and missing or
 // repeating that event changes the checksum anyway. Only a key's length and first bytes are hashed,
 // because the token or ticket already identifies the claim.

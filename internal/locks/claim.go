@@ -49,6 +49,7 @@ type claim struct {
 	state         claimState
 	delivery      deliveryState // holders only
 	inSessionList bool          // the claim is in its session's list
+	pooled        bool          // its key is a pool
 	onTime        bool          // waiter: it began or reattached in the post-promotion grace period, and its wait ends in it
 }
 
@@ -104,13 +105,13 @@ func ceilMillis(d time.Duration) uint32 {
 	return uint32((d + time.Millisecond - 1) / time.Millisecond)
 }
 
-// keyEntry is the record of a key that has at least one holder or waiter.
+// keyEntry is the record of a key that has at least one holder, waiter or resource.
 type keyEntry struct {
 	rootHolder uint32 // root of the holder heap, the first to expire; 0 = no holders
 	queueHead  uint32 // the first waiter; 0 = no waiters
 	numWaiters uint32
 	keyLen     uint16
-	slots      uint16 // the lowest limit among the holders: see semaphore.go
+	slots      uint16 // the lowest limit among the holders: see semaphore.go; poolSlots for a pool
 	numHolders uint16
 	epoch      uint16             // the epoch in which the key was created or last activated
 	inlineKey  [maxInlineKey]byte // the key, zero-padded; for a longer key, a prefix and then its longKeyID

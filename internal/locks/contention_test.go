@@ -22,7 +22,7 @@ type job struct {
 const stubborn = 10 * time.Hour
 
 // pool simulates the jobs on one semaphore, and checks the pace of the notices.
-type pool struct {
+type workerGroup struct {
 	t       *testing.T
 	table   *Table
 	fx      Effects
@@ -35,8 +35,8 @@ type pool struct {
 	spareAt Time      // of the last notice that the waiters did not need
 }
 
-func newPool(t *testing.T, slots uint16, jobs []job) *pool {
-	p := &pool{t: t, table: New(DefaultConfig()), slots: slots}
+func newWorkerGroup(t *testing.T, slots uint16, jobs []job) *workerGroup {
+	p := &workerGroup{t: t, table: New(DefaultConfig()), slots: slots}
 	p.table.Activate(0, 0, &p.fx)
 	p.table.RaiseVersion(0, MaxVersion, &p.fx)
 	p.do(OpAttach, Command{Origin: new(Origin)})
@@ -53,13 +53,13 @@ func newPool(t *testing.T, slots uint16, jobs []job) *pool {
 	return p
 }
 
-func (p *pool) do(op Op, c Command) {
+func (p *workerGroup) do(op Op, c Command) {
 	c.Op, c.Session, c.Key, c.Lease = op, 1, []byte("pool"), stubborn
 	p.fx.Reset()
 	p.table.Do(p.now, &c, &p.fx)
 }
 
-func (p *pool) enqueue(waiters ...Command) {
+func (p *workerGroup) enqueue(waiters ...Command) {
 	for _, c := range waiters {
 		p.waiters = append(p.waiters, c)
 		p.do(OpAcquire, c)
@@ -68,7 +68,7 @@ func (p *pool) enqueue(waiters ...Command) {
 }
 
 // readReplies returns the number of jobs that the last step told for the first time.
-func (p *pool) readReplies() (told int) {
+func (p *workerGroup) readReplies() (told int) {
 	pushes := 0
 	for _, r := range p.fx.Replies {
 		switch r.Code {
@@ -92,7 +92,7 @@ func (p *pool) readReplies() (told int) {
 }
 
 // enoughAreTold reports whether all waiters would fit if every job that was told had left.
-func (p *pool) enoughAreTold() bool {
+func (p *workerGroup) enoughAreTold() bool {
 	used, limit := p.served, p.slots
 	for _, j := range p.jobs {
 		if !j.told {
@@ -106,7 +106,7 @@ func (p *pool) enoughAreTold() bool {
 }
 
 // runUntil lets jobs leave and timers fire.
-func (p *pool) runUntil(end time.Duration) {
+func (p *workerGroup) runUntil(end time.Duration) {
 	for {
 		next, leaving := p.table.NextDeadline(), -1
 		for i, j := range p.jobs {
@@ -129,7 +129,7 @@ func (p *pool) runUntil(end time.Duration) {
 	}
 }
 
-func (p *pool) checkPace(byTimer bool) {
+func (p *workerGroup) checkPace(byTimer bool) {
 	enough := p.enoughAreTold()
 	told := p.readReplies()
 	moreToTell := slices.ContainsFunc(p.jobs, func(j *job) bool { return !j.told && !j.deaf })
@@ -167,7 +167,7 @@ func TestNoticesReachEnoughHolders(t *testing.T) {
 		"jobs that save slowly":    {saving: 23 * time.Second, waiters: []Command{one}, within: 23 * time.Second, told: maxNotified + 4},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := newPool(t, slots, slices.Concat(
+			p := newWorkerGroup(t, slots, slices.Concat(
 				slices.Repeat([]job{{deaf: true}}, tt.deaf),
 				slices.Repeat([]job{{saving: stubborn}}, tt.stubborn),
 				slices.Repeat([]job{{saving: tt.saving}}, slots-tt.deaf-tt.stubborn)))
@@ -184,7 +184,7 @@ func TestNoticesReachEnoughHolders(t *testing.T) {
 
 func TestNoticesGoOnAfterTheNextHolderEndsByItself(t *testing.T) {
 	jobs := slices.Concat(slices.Repeat([]job{{saving: stubborn}}, maxNotified), make([]job, 4))
-	p := newPool(t, 20, jobs)
+	p := newWorkerGroup(t, 20, jobs)
 	p.jobs[maxNotified].leavesAt = 1
 	p.enqueue(Command{Slots: 20, Weight: 2})
 	p.runUntil(noticeInterval)
@@ -195,7 +195,7 @@ func TestNoticesGoOnAfterTheNextHolderEndsByItself(t *testing.T) {
 
 // A later waiter is announced to the oldest holders. The round goes on behind them, and counts each once.
 func TestNoticesForALaterWaiter(t *testing.T) {
-	p := newPool(t, 100, slices.Concat(make([]job, 8), slices.Repeat([]job{{saving: stubborn}}, 92)))
+	p := newWorkerGroup(t, 100, slices.Concat(make([]job, 8), slices.Repeat([]job{{saving: stubborn}}, 92)))
 	p.enqueue(Command{Slots: 100, Weight: 10})
 	p.runUntil(0)
 	p.enqueue(Command{Slots: 100, Weight: 15})
@@ -207,7 +207,7 @@ func TestNoticesForALaterWaiter(t *testing.T) {
 
 // A later waiter for which enough have been told is announced only to those.
 func TestNoticesForALaterLightWaiter(t *testing.T) {
-	p := newPool(t, 100, slices.Concat(make([]job, 8), slices.Repeat([]job{{saving: time.Minute}}, 92)))
+	p := newWorkerGroup(t, 100, slices.Concat(make([]job, 8), slices.Repeat([]job{{saving: time.Minute}}, 92)))
 	p.enqueue(Command{Slots: 100, Weight: 10})
 	p.runUntil(0)
 	p.enqueue(Command{Slots: 100})
@@ -218,7 +218,7 @@ func TestNoticesForALaterLightWaiter(t *testing.T) {
 
 // Neither a waiter that has left nor the holders that were told of it count for the next one.
 func TestNoticesAfterAWaiterHasLeft(t *testing.T) {
-	p := newPool(t, 100, slices.Repeat([]job{{saving: stubborn}}, 100))
+	p := newWorkerGroup(t, 100, slices.Repeat([]job{{saving: stubborn}}, 100))
 	p.enqueue(Command{Slots: 100, Weight: 90, Ref: 1})
 	p.runUntil(2 * noticeInterval)
 	p.do(OpCancel, Command{Ref: 1})
@@ -249,7 +249,7 @@ func TestNoticesInRandomPools(t *testing.T) {
 				kept += int(j.weight)
 			}
 		}
-		p := newPool(t, uint16(slots), jobs)
+		p := newWorkerGroup(t, uint16(slots), jobs)
 		for range 5 {
 			p.jobs[random.IntN(len(jobs))].leavesAt = Time(random.Int64N(int64(time.Minute)))
 		}

@@ -68,11 +68,11 @@ func (c *coverage) report() (list, missing string) {
 			fmt.Fprintf(&none, "  %s\n", what)
 		}
 	}
-	for op := OpAttach; op <= OpRemoveWaiter; op++ {
+	for op := OpAttach; int(op) < NumOps; op++ {
 		add("command "+op.String(), c.ops[op])
 	}
 	for _, code := range Codes() {
-		if code != LimitHolders && code != LimitRequests { // LimitHolders has its own test, and only the node sends LimitRequests
+		if code != LimitHolders && code != LimitResources && code != LimitRequests { // the first two have their own tests, and only the node sends LimitRequests
 			add("reply "+code.String(), c.codes[code])
 		}
 	}

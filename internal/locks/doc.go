@@ -31,6 +31,12 @@
 // stop early, and the request is then rejected if the limit still applies. While Advance is behind,
 // a limit can therefore count claims that have expired.
 //
+// # Pools
+//
+// A pool is a key with a list of named resources, each with at most one holder. A resource that
+// becomes available goes to the oldest waiter whose pattern matches it, wherever that is in the queue.
+// The key exists for as long as it has a resource or a claim. See pool.go.
+//
 // # Claims and sessions
 //
 // An acquire creates a claim, which is a waiter or a holder. A waiter that is granted the key

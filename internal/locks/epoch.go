@@ -50,7 +50,7 @@ func (t *Table) ContinueActivation(now Time, limit int, fx *Effects) (more bool)
 	n := 0
 	t.epoch.activationCursor = t.walkEntries(t.epoch.activationCursor, func(id uint32, k *keyEntry) bool {
 		if t.needsActivation(id) {
-			fx.countVisit(k)
+			t.countVisit(k, fx)
 			t.activateKey(now, id, fx)
 		}
 		n++
@@ -78,6 +78,7 @@ func (t *Table) moveKeyToEpoch(eid uint32) {
 		return
 	}
 	k.epoch = t.epoch.number
+	t.reviewPool(k)
 	for _, id := range t.holdersWithoutSession(k) {
 		t.startGrace(id)
 	}

@@ -146,7 +146,7 @@ func (f *follower) compareKey(h *harness, key []byte) error {
 func replicatedView(v KeyView) KeyView {
 	v.Waiters = slices.DeleteFunc(v.Waiters, func(w WaiterView) bool { return w.Ticket.IsZero() })
 	v.WaitersTotal = len(v.Waiters)
-	if len(v.Holders)+len(v.Waiters) == 0 {
+	if len(v.Holders)+len(v.Waiters)+len(v.Resources) == 0 {
 		return KeyView{Key: v.Key}
 	}
 	for i := range v.Holders {

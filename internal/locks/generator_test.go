@@ -177,8 +177,12 @@ var testValues = [][]byte{[]byte("10.0.0.1:80"), []byte("10.0.0.2:80"), []byte(s
 func (gen *generator) randomCommand(s Session) Command {
 	c := Command{Session: s, Ref: uint64(gen.pick(gen.profile.numRefs)), Key: pickFrom(gen, gen.keyNames)}
 	switch n := gen.pick(100); {
+	case gen.chance(gen.profile.listPercent):
+		gen.fillListChange(&c)
 	case n < 50:
-		if gen.fillAcquire(&c); gen.model.cfg.KeepInheritedBound && gen.chance(50) {
+		gen.fillAcquire(&c)
+		gen.maybeAddPattern(&c)
+		if gen.model.cfg.KeepInheritedBound && gen.chance(50) {
 			c.Epoch = gen.model.epochToken - Token(gen.pick(2))
 		}
 	case n < 75:

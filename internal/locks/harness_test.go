@@ -103,6 +103,11 @@ func (h *harness) promote() error {
 	h.now, h.table = h.now.Add(skew), h.follower.table
 	for name := range h.model.keys {
 		h.model.copyStartTimes(h.table.View(h.now, []byte(name), 1<<20, 1<<20))
+		k := h.model.keys[name]
+		for resource := range k.list { // their order need not survive
+			k.freeSince[resource] = h.table.TurnOf(k.name, resource)
+			h.model.lastTurn = max(h.model.lastTurn, k.freeSince[resource])
+		}
 	}
 	h.table.StepDown(&h.fx) // clears the follower's outcome log, which depends on snapshot timing that the model does not know
 	h.table.Activate(h.now, 0, &h.fx)
@@ -213,7 +218,7 @@ func (h *harness) listKeysToActivate() {
 func (h *harness) nextKeysToActivate(limit int) (names []string) {
 	h.model.activating = false
 	for _, pending := range h.keysToActivate {
-		if k := h.model.keys[pending.name]; len(k.holders)+len(k.queue) == 0 {
+		if h.model.keys[pending.name].isEmpty() {
 			continue // an acquire removed its own expired key before it swept
 		}
 		names = append(names, pending.name)

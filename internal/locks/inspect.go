@@ -100,10 +100,11 @@ type Claim struct {
 	Arrival   uint32 // waiters only: increases along the queue, and may wrap around
 
 	// Holders only.
-	Token     Token // 0 for a waiter
-	Slot      Slot
-	MoreSlots MoreSlots
-	LeaseEnds Time
+	Token        Token // 0 for a waiter
+	Slot         Slot
+	MoreSlots    MoreSlots
+	LeaseEnds    Time
+	OutOfService bool // its resource is disabled or removed, so no waiter gets it afterwards
 	Liveness
 }
 
@@ -137,7 +138,7 @@ func (t *Table) ScanClaims(cursor uint32, owner string, fn func(key []byte, c Cl
 
 func (t *Table) viewClaim(k *keyEntry, id uint32) Claim {
 	c := t.claims.at(id)
-	v := Claim{Origin: t.origins.at(c.origin), Since: c.since, Slots: k.slots, Shared: c.flags&Shared != 0, Contended: k.numWaiters > 0}
+	v := Claim{Origin: t.origins.at(c.origin), Since: c.since, Slots: t.capacity(k), Shared: c.flags&Shared != 0, Contended: k.numWaiters > 0}
 	p := t.permitOf(id)
 	v.Limit, v.Weight = p.limit, 1+p.extra
 	if c.state == waiting {
@@ -146,6 +147,7 @@ func (t *Table) viewClaim(k *keyEntry, id uint32) Claim {
 		v.Token = Token(c.refOrToken)
 		v.LeaseEnds = c.deadline
 		v.Liveness = t.liveness(c)
+		v.OutOfService = c.pooled && !t.pools[k].find(v.Origin.Resource).isEnabled()
 		v.Slot, v.MoreSlots = p.slot, p.more
 	}
 	return v

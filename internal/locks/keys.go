@@ -78,7 +78,7 @@ func (t *Table) keyOf(e *keyEntry) []byte {
 	return t.longKeys.of(e)
 }
 
-// findEntry returns the ID of the key's entry, or 0 if the key has no claims.
+// findEntry returns the ID of the key's entry, or 0 if it has none.
 func (t *Table) findEntry(key []byte, hash uint32) uint32 {
 	for id := t.byKey.first(hash); id != 0; id = t.byKey.next(id) {
 		if bytes.Equal(t.keyOf(t.entries.at(id)), key) {
@@ -104,11 +104,17 @@ func (t *Table) newEntry(key []byte, hash uint32, slots uint16) uint32 {
 	return id
 }
 
-// dropIfEmpty deletes a key's entry if it has no holders or waiters.
+// dropIfEmpty deletes a key's entry if it has no holders, waiters or resources.
 func (t *Table) dropIfEmpty(id uint32) {
 	e := t.entries.at(id)
 	if e.rootHolder != 0 || e.queueHead != 0 {
 		return
+	}
+	if e.isPool() {
+		if len(t.pools[e].resources) > 0 {
+			return
+		}
+		delete(t.pools, e)
 	}
 	t.byKey.remove(id)
 	t.handoffs.remove(id)

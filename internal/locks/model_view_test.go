@@ -8,6 +8,8 @@ import (
 
 func (k *modelKey) mode() Mode {
 	switch {
+	case k.isPool():
+		return ModePool
 	case k.capacity() > 1:
 		return ModeSemaphore
 	case len(k.holders) == 0:
@@ -21,7 +23,7 @@ func (k *modelKey) mode() Mode {
 // view returns the expected Table.View of a key that has claims, without limits.
 func (m *model) view(now Time, k *modelKey) KeyView {
 	v := KeyView{Key: string(k.name), Mode: k.mode(), Slots: k.capacity(), Used: k.used(),
-		HoldersTotal: len(k.holders), WaitersTotal: len(k.queue)}
+		HoldersTotal: len(k.holders), WaitersTotal: len(k.queue), Resources: k.resourceViews()}
 	for _, h := range k.holders {
 		slot, more := packSlots(h.numbers)
 		v.Holders = append(v.Holders, HolderView{Origin: h.origin, Session: m.sessionIfAttached(h.session), Token: h.token,
@@ -54,6 +56,11 @@ func (m *model) sessionIfAttached(s Session) Session {
 func (m *model) scanRow(k *modelKey) Row {
 	r := Row{Key: string(k.name), Mode: k.mode(), Slots: k.capacity(), Used: uint16(k.used()),
 		Holders: uint32(len(k.holders)), Waiters: uint32(len(k.queue))}
+	for _, v := range k.resourceViews() {
+		if v.State == ResourceDisabled {
+			r.Disabled++
+		}
+	}
 	if len(k.holders) > 0 {
 		h := k.holders[0]
 		r.Owner, r.Token, r.HeldSince, r.LeaseEnds = h.origin.Owner, h.token, h.since, h.deadline

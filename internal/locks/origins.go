@@ -26,7 +26,7 @@ const originOverhead = 200
 // size estimates the memory of an interned origin. The Transport and Identity strings are shared,
 // so they are not counted.
 func (o *Origin) size() int64 {
-	return int64(originOverhead + len(o.Owner) + len(o.Remote) + len(o.Value))
+	return int64(originOverhead + len(o.Owner) + len(o.Remote) + len(o.Value) + len(o.Resource))
 }
 
 var emptyOrigin = &Origin{}
@@ -36,7 +36,7 @@ func newOriginPool(seed uint64) originPool {
 }
 
 func (p *originPool) hash(o *Origin) (hash uint32) {
-	for _, field := range [...]string{o.Owner, o.Remote, o.Transport, o.Identity, o.Value} {
+	for _, field := range [...]string{o.Owner, o.Remote, o.Transport, o.Identity, o.Value, o.Resource} {
 		hash = hashBytes(p.seed+uint64(hash), []byte(field))
 	}
 	return hash

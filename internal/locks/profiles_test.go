@@ -27,6 +27,7 @@ type profile struct {
 	boundPercent     int
 	contendedPercent int
 	ticketPercent    int
+	listPercent      int   // of commands that change a pool; a profile with them must reach no limit
 	invalidPercent   int   // chance of an invalid argument
 	detachPercent    int   // of steps
 	advancePercent   int   // of steps that call Advance
@@ -180,6 +181,12 @@ var profiles = []profile{
 	newProfile("many merges", func(p *profile) {
 		p.restartEvery, p.numKeys = 30, 5
 	}),
+	newProfile("pools", func(p *profile) { p.numKeys, p.listPercent = 2, 10 }),
+	newProfile("pools with long queues", func(p *profile) {
+		p.numKeys, p.listPercent, p.numSessions, p.numTickets, p.restartEvery = 1, 4, 40, 300, 150
+		p.timeSteps, p.waits = []time.Duration{0, 0, 0, 1, ms / 4}, []time.Duration{0, 0, 5 * ms, 200 * ms}
+	}),
+	newProfile("pools in merges and failovers", func(p *profile) { p.numKeys, p.listPercent, p.restartEvery = 3, 15, 25 }),
 	newProfile("tokens outrun the clock", func(p *profile) {
 		p.cfg.ClockAtZero, p.cfg.Rank = 0, 7
 		p.timeSteps = []time.Duration{0, 0, 0, 1, 499, 500, 1001}

@@ -103,7 +103,12 @@ func (ks *KeySummary) load(k *keyEntry) {
 }
 
 func (t *Table) fillRow(k *keyEntry, r *Row) {
-	*r = Row{Waiters: k.numWaiters, Holders: uint32(k.numHolders), Slots: k.slots, Mode: t.modeOf(k)}
+	*r = Row{Waiters: k.numWaiters, Holders: uint32(k.numHolders), Slots: t.capacity(k), Mode: t.modeOf(k)}
+	for _, resource := range t.resourcesOf(k) {
+		if resource.state() == ResourceDisabled {
+			r.Disabled++
+		}
+	}
 	if id := t.representativeHolder(k); id != 0 {
 		c := t.claims.at(id)
 		r.Used = uint16(t.slotsUsed(c.entry))

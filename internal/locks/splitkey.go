@@ -45,6 +45,7 @@ func (t *Table) beginSplitKey(eid uint32, fx *Effects) *splitKey {
 		s.waiter = t.claims.at(k.queueHead).prev
 	}
 	fx.Events = append(fx.Events, Event{Kind: EventReset, Key: s.key})
+	t.snapshotList(k, s.key, fx)
 	return s
 }
 

@@ -16,9 +16,9 @@ func (t *Table) mayContinue(done int, fx *Effects) bool {
 
 func (t *Table) isStepFull(fx *Effects) bool { return fx.work > t.cfg.MaxStep && t.cfg.MaxStep != 0 }
 
-// countVisit counts a pass over all claims of a key, for callers whose own limit is in keys.
-func (fx *Effects) countVisit(k *keyEntry) {
-	if n := k.numClaims(); n > minStep {
+// countVisit counts a pass over all claims and resources of a key, for callers whose own limit is in keys.
+func (t *Table) countVisit(k *keyEntry, fx *Effects) {
+	if n := k.numClaims() + len(t.resourcesOf(k)); n > minStep {
 		fx.work += n
 	}
 }

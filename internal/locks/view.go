@@ -16,7 +16,10 @@ func (t *Table) View(now Time, key []byte, maxHolders, maxWaiters int) KeyView {
 	}
 	k := t.entries.at(eid)
 	v.Mode = t.modeOf(k)
-	v.Slots = k.slots
+	v.Slots = t.capacity(k)
+	for _, r := range t.resourcesOf(k) {
+		v.Resources = append(v.Resources, r.view())
+	}
 	v.Used = t.slotsUsed(eid)
 	v.HoldersTotal, v.WaitersTotal = int(k.numHolders), int(k.numWaiters)
 	holders, cutoff := make([]heldToken, 0, min(v.HoldersTotal, 2*maxHolders)), uint64(math.MaxUint64)
@@ -70,6 +73,8 @@ func (t *Table) viewWaiter(now Time, id uint32, position int) WaiterView {
 
 func (t *Table) modeOf(k *keyEntry) Mode {
 	switch {
+	case k.isPool():
+		return ModePool
 	case k.rootHolder == 0:
 		return ModeFree
 	case k.slots > 1:

@@ -68,7 +68,7 @@ func (c *conn) sendHolders(frame *wire.Reply, answer *node.Holders, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, from := range answer.List {
-		h := wire.Holder{Token: uint64(from.Token), LeaseMS: translate.Millis(from.Lease), Owner: []byte(from.Owner), Value: []byte(from.Value)}
+		h := wire.Holder{Token: uint64(from.Token), LeaseMS: translate.Millis(from.Lease), Owner: []byte(from.Owner), Value: []byte(from.Value), Resource: []byte(from.Resource)}
 		h.AgeMicros, h.MoreSlots = uint64(max(from.Age.Microseconds(), 1)), []byte(from.MoreSlots)
 		h.Slot, h.HasSlot = translate.SlotNumber(from.Slot)
 		before := len(frame.Holders)

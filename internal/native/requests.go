@@ -110,6 +110,10 @@ func (c *conn) handleAcquire(r *wire.Request, b *batch) {
 		c.queueErrorReply(r, wire.CodeBadArgument, "id: 0 with RETRY while another acquire of this key is pending on this connection; give it an id")
 		return
 	}
+	if r.ID == 0 && len(r.Resource) > 0 {
+		c.queueErrorReply(r, wire.CodeBadArgument, "id: 0; an acquire with a resource needs an id, because a pool grants out of order")
+		return
+	}
 	if c.acquireBudget == 0 {
 		c.refillAcquireBudget()
 	}

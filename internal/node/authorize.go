@@ -15,6 +15,8 @@ import (
 var requiredScopes = map[locks.Op]auth.Scope{
 	locks.OpAcquire: auth.Lock, locks.OpRelease: auth.Lock, locks.OpExtend: auth.Lock, locks.OpCancelTicket: auth.Lock,
 	locks.OpForce: auth.Operate, locks.OpRemoveWaiter: auth.Operate,
+	locks.OpAddResources: auth.Operate, locks.OpRemoveResources: auth.Operate, locks.OpEnable: auth.Operate,
+	locks.OpDisable: auth.Operate, // or auth.Lock for the holder
 }
 
 // OpenFor is Open for an authenticated client: commands beyond its rights are answered with
@@ -51,6 +53,10 @@ func (n *Node) refusalCodeLocked(now locks.Time, s *Session, c *locks.Command, r
 // authorizeLocked reports whether the caller's scope and prefixes cover a command. It also marks an
 // operator's command for the table, which checks ownership.
 func (n *Node) authorizeLocked(s *Session, c *locks.Command) bool {
+	if c.Op == locks.OpDisable {
+		c.Operator = s.caller.May(auth.Operate, c.Key)
+		return c.Operator || s.caller.May(auth.Lock, c.Key)
+	}
 	c.Operator = n.cfg.Table.OwnerOnly && s.caller.May(auth.Operate, c.Key)
 	if s.caller == nil || isProbe(c) {
 		return true
@@ -65,18 +71,12 @@ func isProbe(c *locks.Command) bool {
 	return c.Op == locks.OpRelease && c.Token == 0 && string(c.Key) == "holdfast-ready"
 }
 
-// reportDeniedRepliesLocked records a denial for each NotAllowed reply to a session's batch,
-// whether it comes from authorizeLocked or from the table's ownership check.
-func (n *Node) reportDeniedRepliesLocked(s *Session, replies []locks.Reply) {
-	for i := range replies {
-		r := &replies[i]
-		if r.Code != locks.NotAllowed {
-			continue
-		}
-		reason := Refusal(s.caller, r.Op, r.Key)
-		if reason == "" {
-			reason = fmt.Sprintf("the ticket or lock belongs to another identity than %q", s.caller.Name())
-		}
-		n.denyLocked(Denial{Kind: NotAllowed, Identity: s.caller.Name(), Remote: s.origin.Remote, Op: r.Op.String(), Key: string(r.Key), Reason: reason})
+// reportDeniedLocked records a denial for a NotAllowed reply, whether it comes from authorizeLocked or
+// from the table's ownership check.
+func (n *Node) reportDeniedLocked(s *Session, r *locks.Reply) {
+	reason := Refusal(s.caller, r.Op, r.Key)
+	if reason == "" {
+		reason = fmt.Sprintf("the ticket or lock belongs to another identity than %q", s.caller.Name())
 	}
+	n.denyLocked(Denial{Kind: NotAllowed, Identity: s.caller.Name(), Remote: s.origin.Remote, Op: r.Op.String(), Key: string(r.Key), Reason: reason})
 }

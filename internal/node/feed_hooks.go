@@ -3,6 +3,7 @@ package node
 import (
 	"log/slog"
 	"slices"
+	"strings"
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node/feed"
@@ -25,7 +26,7 @@ func (n *Node) feedEventLocked(ev *locks.Event) {
 	routine := ev.Kind == locks.EventGrant || (ev.Kind == locks.EventEnd && ev.Reason == locks.ByRelease)
 	ends := ev.Kind == locks.EventEnd || (ev.Kind == locks.EventTombstone && ev.Reason == locks.BySupersede)
 	switch {
-	case routine && !n.feed.Watched(), !routine && !ends:
+	case routine && !n.feed.Watched(), !routine && !ends && ev.Kind != locks.EventList:
 	case !n.linearizable:
 		n.feedDecidedLocked(ev)
 	default:
@@ -40,9 +41,12 @@ func (n *Node) feedEventLocked(ev *locks.Event) {
 }
 
 func (n *Node) feedDecidedLocked(ev *locks.Event) {
-	if ev.Kind == locks.EventGrant {
+	switch ev.Kind {
+	case locks.EventGrant:
 		n.feedGrantLocked(n.clock.now(), ev)
-	} else {
+	case locks.EventList:
+		n.feedListLocked(n.clock.now(), ev, slog.LevelInfo)
+	default:
 		n.feedEndLocked(n.clock.now(), ev, n.feed.Watched())
 	}
 }
@@ -59,13 +63,33 @@ func (n *Node) feedReplicatedLocked(now locks.Time, t *locks.Table, ev *locks.Ev
 		n.feedEndLocked(now, ev, watched)
 	case ev.Kind == locks.EventGrant && watched:
 		n.feedGrantLocked(now, ev)
+	case ev.Kind == locks.EventList:
+		n.feedListLocked(now, ev, slog.LevelDebug)
+	}
+}
+
+// feedListLocked reports and logs a client's change of a pool's list.
+func (n *Node) feedListLocked(now locks.Time, ev *locks.Event, level slog.Level) {
+	if ev.List.Op == 0 {
+		return
+	}
+	var names []string
+	var reason string
+	for _, r := range ev.List.Resources {
+		names, reason = append(names, r.Name), r.Reason
+	}
+	by := ev.Origin
+	notice := feed.Notice{Type: feed.Pool, Action: ev.List.Op.String(), Resource: feed.Clip(strings.Join(names, ", ")), Owner: by.Owner, Who: by.Identity, From: by.Remote, Why: reason}
+	if n.feed.Add(n.clock.eventTime(now), notice, ev.Key) {
+		n.logLocked(level, "pool changed", "event", "pool", "action", notice.Action, "key", string(ev.Key), "resource", notice.Resource,
+			"reason", reason, "owner", by.Owner, "identity", by.Identity, "remote", by.Remote)
 	}
 }
 
 func (n *Node) feedGrantLocked(now locks.Time, ev *locks.Event) {
 	notice := feed.Notice{Type: feed.Grant, Token: ev.Token, Weight: ev.Weight}
 	if ev.Origin != nil {
-		notice.Owner = ev.Origin.Owner
+		notice.Owner, notice.Resource = ev.Origin.Owner, ev.Origin.Resource
 	}
 	n.feed.AddTraffic(n.clock.eventTime(now), notice, ev.Key)
 }
@@ -88,7 +112,7 @@ func (n *Node) feedEndLocked(now locks.Time, ev *locks.Event, watched bool) {
 	}
 	if spec, ok := endNotices[ev.Reason]; ok {
 		n.countGrantEndLocked(ev.Reason)
-		kept := n.feed.Add(n.clock.eventTime(now), feed.Notice{Type: spec.notice, Token: ev.Token, Owner: ev.Origin.Owner}, ev.Key)
+		kept := n.feed.Add(n.clock.eventTime(now), feed.Notice{Type: spec.notice, Token: ev.Token, Owner: ev.Origin.Owner, Resource: ev.Origin.Resource}, ev.Key)
 		if kept || spec.level == slog.LevelDebug { // the feed's rate limit also bounds logging under the mutex
 			n.logGrantLocked(spec.level, spec.msg, spec.notice.String(), ev.Key, ev.Token, ev.Origin)
 		}
@@ -98,6 +122,9 @@ func (n *Node) feedEndLocked(now locks.Time, ev *locks.Event, watched bool) {
 		return
 	}
 	notice := feed.Notice{Type: feed.Release, Token: ev.Token}
+	if ev.Origin != nil {
+		notice.Resource = ev.Origin.Resource
+	}
 	if ev.Reason != locks.ByRelease {
 		notice.Text = ev.Reason.String()
 	}
@@ -105,12 +132,12 @@ func (n *Node) feedEndLocked(now locks.Time, ev *locks.Event, watched bool) {
 }
 
 // feedWaitLocked reports a wait that timed out or was removed.
-func (n *Node) feedWaitLocked(key, owner []byte, id uint64, outcome locks.Reason) {
+func (n *Node) feedWaitLocked(key, owner, pattern []byte, id uint64, outcome locks.Reason) {
 	switch outcome {
 	case locks.ByTimeout:
-		n.feed.Add(n.clock.wallTime(n.clock.now()), feed.Notice{Type: feed.Timeout, Owner: string(owner)}, key)
+		n.feed.Add(n.clock.wallTime(n.clock.now()), feed.Notice{Type: feed.Timeout, Owner: string(owner), Resource: string(pattern)}, key)
 	case locks.ByRemoval:
-		n.feed.Add(n.clock.wallTime(n.clock.now()), feed.Notice{Type: feed.Removed, Owner: string(owner), WaitID: id}, key)
+		n.feed.Add(n.clock.wallTime(n.clock.now()), feed.Notice{Type: feed.Removed, Owner: string(owner), Resource: string(pattern), WaitID: id}, key)
 	}
 }
 

@@ -19,7 +19,15 @@ import (
 func (n *Node) Owner(name string, caller *auth.Caller) waitgraph.Owner {
 	n.scanMu.Lock()
 	defer n.scanMu.Unlock()
-	return n.buildWaitGraph(name, caller).Owner(name)
+	o := n.buildWaitGraph(name, caller).Owner(name)
+	for i := range o.Waits {
+		if w := &o.Waits[i]; w.Pattern != "" {
+			n.mu.Lock()
+			w.Disabled = n.table.DisabledMatch([]byte(w.Key), w.Pattern)
+			n.mu.Unlock()
+		}
+	}
+	return o
 }
 
 // FindDeadlocks searches the keys that caller may read for suspected deadlocks.

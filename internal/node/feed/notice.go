@@ -25,6 +25,7 @@ const (
 	Deadlock                   // a new suspected deadlock: Key and Owner of one of its waits, Text
 	Auth                       // a request or connection was denied: Who, From, Key, Text
 	Limit                      // a limit was reached: Key or From, Text
+	Pool                       // a pool's list has changed: Key, Action, Resource, Owner, Who, From, Why
 	Grant                      // a watched key was granted: Key, Token, Owner, Weight
 	Release                    // a watched key was released: Key, Token, and Text if the grant was withdrawn
 	numTypes
@@ -34,7 +35,7 @@ var typeNames = [numTypes]string{
 	Role: "role", Switchover: "handoff", Peer: "peer", Merge: "merge", SplitBrain: "two-actives",
 	Cluster: "cluster", Operator: "operator", Expired: "expired", Forced: "forced",
 	Superseded: "superseded", Removed: "removed", Timeout: "timeout", Auth: "auth",
-	Deadlock: "deadlock", Limit: "limit", Grant: "grant", Release: "release",
+	Deadlock: "deadlock", Limit: "limit", Pool: "pool", Grant: "grant", Release: "release",
 }
 
 func (t Type) String() string {
@@ -65,23 +66,24 @@ func TypeOf(name string) (t Type, known bool) {
 
 // Notice is one event in the feed. Its type determines which fields are set.
 type Notice struct {
-	Seq     uint64    // set by the feed; strictly increasing
-	At      time.Time // set by the feed
-	Type    Type
-	Weight  uint16 // 0 for a grant of one slot
-	Key     string
-	Token   locks.Token
-	WaitID  uint64 // of a removed waiter: see history.WaitID
-	Owner   string
-	Node    string // the other node concerned
-	Role    string
-	Text    string // human-readable description
-	Action  string // the action that an operator requested
-	Who     string // the caller's identity; empty if auth is off
-	From    string // network address
-	Why     string // the reason that the operator gave
-	Result  string // the outcome of the operator's action
-	Skipped uint64 // notices of this type that the rate limit dropped just before this one
+	Seq      uint64    // set by the feed; strictly increasing
+	At       time.Time // set by the feed
+	Type     Type
+	Weight   uint16 // 0 for a grant of one slot
+	Key      string
+	Resource string // on a pool: a hold's resource, a wait's pattern, or the names of a change
+	Token    locks.Token
+	WaitID   uint64 // of a removed waiter: see history.WaitID
+	Owner    string
+	Node     string // the other node concerned
+	Role     string
+	Text     string // human-readable description
+	Action   string // the action that was requested
+	Who      string // the caller's identity; empty if auth is off
+	From     string // network address
+	Why      string // the reason that the operator gave
+	Result   string // the outcome of the operator's action
+	Skipped  uint64 // notices of this type that the rate limit dropped just before this one
 }
 
 // category groups the notice types that share a ring. Each category has its own, so that a burst of

@@ -32,7 +32,7 @@ type Step struct{ Owner, Key string }
 //
 // An owner is stuck if any of its waits is. A wait for a lock is stuck if another owner that
 // blocks it is stuck; a wait for a semaphore, if stuck holders alone leave no room for its first
-// waiter. A deadlock is a strongly connected component of stuck waits with at least two owners.
+// waiter; a wait on a pool, if each enabled resource that it matches has a stuck holder. A deadlock is a strongly connected component of stuck waits with at least two owners.
 func (g *Graph) Deadlocks() []Deadlock {
 	owners, resources := g.waitForGraph()
 	pruneUnstuck(resources)
@@ -164,10 +164,15 @@ func (g *Graph) suspectOwners() (owners []*vertex, byName map[string]*vertex) {
 }
 
 // waitForGraph builds the graph. Each key yields up to two resources: its holders, and the
-// waiter at the head of its queue, for those that would fit beside the holders.
+// waiter at the head of its queue, for those that would fit beside the holders. A pool yields one for
+// each pattern.
 func (g *Graph) waitForGraph() (owners, resources []*vertex) {
 	owners, byName := g.suspectOwners()
 	for _, k := range g.keys {
+		if len(k.waiters) > 0 && k.waiters[0].Origin.Resource != "" {
+			resources = append(resources, g.poolResources(k, byName)...)
+			continue
+		}
 		var holders *vertex
 		for _, behindHead := range []bool{false, true} {
 			var r *vertex
@@ -189,6 +194,28 @@ func (g *Graph) waitForGraph() (owners, resources []*vertex) {
 		}
 	}
 	return owners, resources
+}
+
+// poolResources treats the resources that match a pattern as a semaphore whose slots are all taken.
+func (g *Graph) poolResources(k *contendedKey, byName map[string]*vertex) (resources []*vertex) {
+	byPattern := map[string]*vertex{}
+	for _, w := range k.waiters {
+		if !g.isEligible(w) || byName[w.Origin.Owner] == nil {
+			continue
+		}
+		r := byPattern[w.Origin.Resource]
+		if r == nil {
+			r = g.newResource(k, w, byName)
+			r.limit = uint16(len(k.blockers(w)))
+			for _, e := range r.out {
+				e.limit = r.limit
+			}
+			r.canProgress = r.hasRoom()
+			byPattern[w.Origin.Resource], resources = r, append(resources, r)
+		}
+		addEdge(byName[w.Origin.Owner], r, w)
+	}
+	return resources
 }
 
 func (g *Graph) newResource(k *contendedKey, waiter *locks.Claim, byName map[string]*vertex) *vertex {

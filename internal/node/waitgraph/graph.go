@@ -33,6 +33,8 @@ type contendedKey struct {
 	name             string
 	holders, waiters []*locks.Claim
 	slotsUsed        int // the sum of the holders' weights
+
+	blockersByPattern map[string][]*locks.Claim // of a pool; filled in as needed
 }
 
 // New returns an empty graph for a scan that begins at the given time.
@@ -84,7 +86,7 @@ func (k *contendedKey) behindHead(w *locks.Claim) bool {
 
 // fits reports whether the key has holders, and room for w beside them.
 func (k *contendedKey) fits(w *locks.Claim) bool {
-	if len(k.holders) == 0 {
+	if len(k.holders) == 0 || w.Origin.Resource != "" {
 		return false
 	}
 	bothShared := w.Shared && k.holders[0].Shared
@@ -94,8 +96,28 @@ func (k *contendedKey) fits(w *locks.Claim) bool {
 // blockers returns the claims that a waiter waits for. Other waiters ahead of it delay it too,
 // but they wait for the same holders.
 func (k *contendedKey) blockers(w *locks.Claim) []*locks.Claim {
-	if k.behindHead(w) {
+	switch {
+	case w.Origin.Resource != "":
+		return k.holdersOf(w.Origin.Resource)
+	case k.behindHead(w):
 		return k.waiters[:1]
 	}
 	return k.holders
+}
+
+// holdersOf returns the holders of a pool's enabled resources that match a pattern.
+func (k *contendedKey) holdersOf(pattern string) []*locks.Claim {
+	matching, known := k.blockersByPattern[pattern]
+	if !known {
+		for _, c := range k.holders {
+			if !c.OutOfService && locks.Matches(pattern, c.Origin.Resource) {
+				matching = append(matching, c)
+			}
+		}
+		if k.blockersByPattern == nil {
+			k.blockersByPattern = map[string][]*locks.Claim{}
+		}
+		k.blockersByPattern[pattern] = matching
+	}
+	return matching
 }

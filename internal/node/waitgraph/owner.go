@@ -39,6 +39,9 @@ type Wait struct {
 	Limit      int // the request's own slot limit
 	Weight     uint16
 
+	Pattern  string              // if the key is a pool
+	Disabled *locks.ResourceView // one of the matching resources if all are disabled; the node fills it in
+
 	Capacity, InUse int // the key's slots, and how many of them are taken
 	Readers         int // the key's shared holders
 
@@ -152,7 +155,7 @@ func (cb *chainBuilder) waitsOf(owner string) (waits []Wait) {
 		c, holders := q.claim(), q.key.holders
 		w := Wait{
 			Key: q.key.name, Owner: owner, Position: q.index + 1, Since: c.Since, Shared: c.Shared, Limit: int(c.Limit),
-			Weight: c.Weight, Capacity: int(c.Slots), InUse: q.key.slotsUsed, blockers: q.key.blockers(c),
+			Pattern: c.Origin.Resource, Weight: c.Weight, Capacity: int(c.Slots), InUse: q.key.slotsUsed, blockers: q.key.blockers(c),
 		}
 		if len(holders) > 0 && holders[0].Shared {
 			w.Readers, w.InUse = len(holders), 1
@@ -165,12 +168,12 @@ func (cb *chainBuilder) waitsOf(owner string) (waits []Wait) {
 func (cb *chainBuilder) followWaits(owner string, depth int) {
 	cb.onPath[owner] = true
 	cb.truncated = cb.truncated || len(cb.waits[owner]) > MaxListed
-	seen := map[*locks.Claim]bool{} // by first blocker: a pool of workers may wait for one key many times
+	seen := map[**locks.Claim]bool{} // by list of blockers: a group of workers may wait for one key many times
 	for _, w := range cb.waitsOf(owner) {
-		if len(w.blockers) == 0 || seen[w.blockers[0]] {
+		if len(w.blockers) == 0 || seen[&w.blockers[0]] {
 			continue
 		}
-		seen[w.blockers[0]] = true
+		seen[&w.blockers[0]] = true
 		cb.truncated = cb.truncated || w.BlockersTruncated()
 		for _, c := range w.distinctBlockers() {
 			if len(cb.chain) == maxChainLinks {
