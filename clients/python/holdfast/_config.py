@@ -222,6 +222,7 @@ class Wish(NamedTuple):
     blockers: tuple[Hold, ...] = ()  # of the key, which cannot be released while this acquire waits; see _deadlock.py
     enclosing: tuple[Hold, ...] = ()  # likewise, because this acquire runs inside their blocks; see _nesting.py
     extends_by_default: bool = False  # `auto_extend` is what a block does, and was not asked for
+    resource: str | None = None  # the pattern, if the key is a pool
 
     @property
     def is_named(self) -> bool:
@@ -260,6 +261,7 @@ def make_wish(
     resize: bool,
     weight: int,
     owner: Label | None,
+    resource: str | None = None,
 ) -> Wish:
     """Checks the arguments of a lock. The ValueError says which is wrong."""
     raw_key = _wire.check_text("key", key, _wire.MAX_KEY, least=1)
@@ -279,6 +281,10 @@ def make_wish(
         raise ValueError(f"weight: {weight} is more than slots, which is {slots}")
     if shared and resize:
         raise ValueError("resize: not together with shared; only a semaphore has a size")
+    if resource is not None:
+        _wire.check_resource(resource, pattern=True)
+        if slots > 1 or shared or resize or contended:
+            raise ValueError("resource: not together with slots, weight, resize, shared or on_contended")
     raw_value = b"" if value == "" else _wire.check_text("value", value, _wire.MAX_VALUE, controls=True)
     max_hold = in_seconds(max_hold)
     if not max_hold > 0:
@@ -297,7 +303,7 @@ def make_wish(
     raw_owner = encode_label(owner)
     return Wish(
         key, raw_key, lease_ms, flags, slots, ticket or b"", extends, max_hold, False, raw_value, weight, raw_owner,
-        (), (), auto_extend is None,
+        (), (), auto_extend is None, resource,
     )
 
 

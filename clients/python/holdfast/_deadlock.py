@@ -17,7 +17,7 @@ def with_blockers(wishes: Sequence[Wish], task: asyncio.Task[object]) -> list[Wi
 
 def _blockers(wish: Wish, task: asyncio.Task[object]) -> tuple[Hold, ...]:
     holds = [hold for core in _fork.cores() for hold in core.by_key.holds_of(wish.key) if hold.held]
-    stuck = [hold for hold in holds if _needs_loop(hold, task.get_loop())]
+    stuck = [hold for hold in holds if hold.resource == wish.resource and _needs_loop(hold, task.get_loop())]
     if all(_claim_of(hold).holder is task for hold in stuck) or _leave_room(stuck, wish):
         return ()
     return tuple(stuck)

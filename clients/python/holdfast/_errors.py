@@ -59,7 +59,7 @@ class UnauthorizedError(ServerError):
 
 
 class MismatchError(ServerError):
-    """The request names other slots, or another mode, than what stands on the key."""
+    """The request names other slots, or another mode, than what stands on the key. A pool is a mode."""
 
 
 class UpgradeNeededError(ServerError):

@@ -22,6 +22,8 @@ class Holder:
     # Not compared, so that a Holder that was constructed without it equals the one that a node reports.
     slot_numbers: tuple[int, ...] = field(default=(), compare=False)
     """All its numbers in a semaphore, in ascending order; empty if it has none."""
+    resource: str | None = None
+    """Its resource, if the key is a pool."""
 
 
 class Holders(list[Holder]):
@@ -34,7 +36,7 @@ class Holders(list[Holder]):
         self.total = total
         """How many there are, including those that are not listed."""
         self.slots = slots
-        """The lowest `slots` that any of them asked for."""
+        """The lowest `slots` that any of them asked for, or the number of a pool's resources."""
         self.slots_used = slots_used or total
         """The sum of their weights, including those that are not listed."""
         self.shared = shared

@@ -76,7 +76,7 @@ def lock_options(command: Command) -> dict[str, Any]:
         found["ticket"] = bytes.fromhex(command["ticket"])
     if command.get("auto_extend") is not None:
         found["auto_extend"] = command["auto_extend"]
-    return found | {name: command[name] for name in ("slots", "weight", "bound") if command.get(name)}
+    return found | {name: command[name] for name in ("slots", "weight", "bound", "resource") if command.get(name)}
 
 
 def until_ms(lock: holdfast.Lock | holdfast.AsyncLock) -> int:
@@ -118,7 +118,7 @@ class Driver:
                 self.client = holdfast.Client(command["addrs"], **options).__enter__()  # connects
             else:
                 self.client = holdfast.AsyncClient(command["addrs"], **options)
-            say(id=id, ok=True, ops=["holders", "follow", "weight", "block", "max-hold"])
+            say(id=id, ok=True, ops=["holders", "follow", "weight", "block", "max-hold", "pools"])
         elif self.client is None:
             fail(id, NotImplementedError("new comes first"))
         elif op == "acquire":
@@ -136,6 +136,10 @@ class Driver:
             self.spawn(id, self.conclude(id, self.client.ready))
         elif op in ("holders", "follow"):
             self.spawn(id, self.holders(id, op, command["key"]))
+        elif op == "disable":
+            self.spawn(id, self.conclude(id, self.client.disable, command["key"], command["resource"], command["reason"]))
+        elif op == "enable":
+            self.spawn(id, self.conclude(id, self.client.enable, command["key"], command["resource"]))
         elif op == "close":
             self.spawn(id, self.conclude(id, self.client.close))
         else:
@@ -152,8 +156,8 @@ class Driver:
         self.tasks.add(task)
         return task
 
-    async def conclude(self, id: int, method: Callable[[], Any]) -> None:
-        await self.call(method)
+    async def conclude(self, id: int, method: Callable[..., Any], *arguments: Any) -> None:
+        await self.call(method, *arguments)
         say(id=id, ok=True)
 
     async def acquire(self, id: int, lock: Any, block: bool) -> None:
@@ -166,7 +170,7 @@ class Driver:
             if id in self.cancelled:
                 raise asyncio.CancelledError from None
             raise
-        say(id=id, ok=True, token=lock.token, until_ms=until_ms(lock), slot_numbers=lock.slot_numbers)
+        say(id=id, ok=True, token=lock.token, until_ms=until_ms(lock), slot_numbers=lock.slot_numbers, resource=lock.resource or "")
 
     async def enter(self, id: int, lock: Any) -> None:
         """Returns once the work of a block has started."""
@@ -205,7 +209,8 @@ class Driver:
         if found is None:
             raise holdfast.ClosedError("the follower has ended")
         listed = [
-            {"owner": h.owner, "value": h.value, "token": h.token or 0, "weight": h.weight, "slot_numbers": h.slot_numbers}
+            {"owner": h.owner, "value": h.value, "token": h.token or 0, "weight": h.weight, "slot_numbers": h.slot_numbers,
+             "resource": h.resource or ""}
             for h in found
         ]
         say(id=id, ok=True, holders=listed, total=found.total, slots_used=found.slots_used)

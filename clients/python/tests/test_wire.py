@@ -22,7 +22,8 @@ def slot_numbers(grant: Any) -> tuple[int, ...]:
 
 def holder(record: Any) -> Holder:
     token, weight = int(record["token"]) or None, 1 + len(record.get("more_slots", ()))
-    return Holder(record["owner"], record["value"], record.get("slot"), token, record["lease_ms"] / 1000, weight, slot_numbers(record))
+    return Holder(record["owner"], record["value"], record.get("slot"), token, record["lease_ms"] / 1000, weight, slot_numbers(record),
+                  record.get("resource"))
 
 
 ENCODERS: dict[str, Callable[[Any], bytes]] = {
@@ -32,8 +33,10 @@ ENCODERS: dict[str, Callable[[Any], bytes]] = {
     "A": lambda f: _wire.acquire(
         f["id"], f["key"].encode(), f["flags"], f["lease_ms"], f["wait_ms"], f["slots"], bytes.fromhex(f["ticket"]),
         f.get("value", "").encode(), int(f.get("attempt", 0)), f.get("options", 0), int(f.get("epoch", 0)),
-        f.get("weight", 1), f.get("owner", "").encode(),
+        f.get("weight", 1), f.get("owner", "").encode(), f.get("resource", "").encode(),
     ),
+    "D": lambda f: _wire.disable(f["id"], f["key"].encode(), f["resource"].encode(), f["disabled_for"].encode()),
+    "U": lambda f: _wire.enable(f["id"], f["key"].encode(), f["resource"].encode(), int(f["token"])),
     "Q": lambda f: _wire.holders(f["id"], f["key"].encode(), f["flags"], int(f["after"]), f["wait_ms"]),
     "R": lambda f: _wire.release(f["id"], f["key"].encode(), int(f["token"]), f.get("options", 0)),
     "E": lambda f: _wire.extend(f["id"], f["key"].encode(), int(f["token"]), f["lease_ms"], f.get("options", 0)),
