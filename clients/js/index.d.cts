@@ -55,7 +55,7 @@ export class Client {
    * them. After a wait, up to a third of a lease may have passed. If it fails while the server is reachable, the keys that
    * it got are released before it rejects.
    */
-  acquireAll(keys: readonly string[], options?: Omit<AcquireOptions, "ticket" | "onContended">): Promise<Locks>;
+  acquireAll(keys: readonly string[], options?: Omit<AcquireOptions, "ticket" | "onContended" | "resource">): Promise<Locks>;
 
   /**
    * Releases the grant of `key` that has `token`, whichever process acquired it. Retried for `releaseRetryMs`. Rejects with
@@ -99,7 +99,16 @@ export class Client {
    * campaign and aborts `lock.signal`, but running work is awaited. While no node is active, it goes on with a process warning.
    */
   lead<T>(key: string, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
-  lead<T>(key: string, options: AcquireOptions | undefined, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
+  lead<T>(key: string, options: Omit<AcquireOptions, "resource"> | undefined, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
+
+  /**
+   * Takes a resource of the pool `key` out of service until `enable`. Its holder keeps it, and waiters are told the reason. It
+   * needs the scope `operate`, or `lock` for a resource that the caller holds. Retried for `releaseRetryMs`.
+   */
+  disable(key: string, name: string, reason: string, options?: { signal?: AbortSignal | undefined }): Promise<void>;
+
+  /** Puts a resource back into service, if it is disabled. It needs the scope `operate`. A retry never undoes a later `disable`. */
+  enable(key: string, name: string, options?: { signal?: AbortSignal | undefined }): Promise<void>;
 
   /** The holders of `key`, with their owners and values. It needs the scope `read`, and is retried for 10 s. */
   holders(key: string, options?: { signal?: AbortSignal | undefined }): Promise<Holders>;
@@ -214,6 +223,9 @@ export class Lock {
   /** All its numbers in ascending order, one for each unit of its weight. Empty if `slot` is null. */
   readonly slotNumbers: readonly number[];
 
+  /** The resource that a pool has granted; null for other locks. Fence by key and resource together. */
+  readonly resource: string | null;
+
   /**
    * Whether the lock is surely held, by this machine's monotonic clock. If extensions fail, the lock counts as lost a sixth of
    * the lease (at most 5 s) before that ends, so that the work can stop in time.
@@ -268,6 +280,8 @@ export interface Holder {
   readonly slot: number | null;
   /** All its numbers in ascending order; empty if it has none. Always set, like `weight`. */
   readonly slotNumbers?: readonly number[];
+  /** Its resource if the key is a pool, or else null. Always set, like `weight`. */
+  readonly resource?: string | null;
   /** The fencing token; null if this client may not see it. */
   readonly token: number | null;
   /** What was left of its lease when the node responded. */
@@ -312,6 +326,8 @@ export interface AcquireOptions {
   weight?: number | undefined;
   /** Accepts holders that named other `slots`, and waits until neither their limits nor this one would be exceeded. Default: false. */
   resize?: boolean | undefined;
+  /** Takes one resource of a pool: a name, a prefix followed by "*", or "*" for any. `lock.resource` says which. */
+  resource?: string | undefined;
   /** Up to 256 bytes of text that others see with `holders` and `follow`, such as this program's address. Default: none. */
   value?: string | undefined;
   /**
@@ -427,7 +443,7 @@ export class HoldfastError extends Error {
    * - RELEASED: the lock was released before
    * - NO_ACTIVE: no node that serves could be reached; the message lists them
    * - UNAUTHORIZED: the auth token is missing or wrong, or does not allow this key
-   * - MISMATCH: the key is in use with other slots, or in another mode
+   * - MISMATCH: the key is in use with other slots, or in another mode; a pool is a mode
    * - UPGRADE_NEEDED: some nodes are too old for this client or for the request; the message names them
    * - SERVER: another refusal by a node, with its `serverCode`
    * - CLOSED: the client was closed

@@ -77,12 +77,12 @@ class Acquisition {
    * @param {boolean} patient
    */
   constructor(core, order, patient) {
-    const { key, owner, leaseMs, waitMs, slots, weight, resize, value, shared, bound, ticket, onContended, signal } = order;
+    const { key, owner, leaseMs, waitMs, slots, weight, resize, value, shared, bound, ticket, onContended, signal, resource } = order;
     this.#core = core;
     this.#order = order;
     this.#trip = new Trip(core, { signal, waitMs, patient: patient && waitMs === Infinity, acquiring: true });
     this.#request = {
-      op: "A", key, owner, leaseMs, value, weight, slots: slots === 1 ? 0 : slots,
+      op: "A", key, owner, leaseMs, value, weight, resource, slots: slots === 1 ? 0 : slots,
       flags:
         (waitMs === 0 ? TRY : 0) | (shared ? SHARED : 0) | (bound ? BOUND : 0) | (onContended ? CONTENDED : 0) |
         (resize ? RESIZE : 0) | (value ? VALUE : 0) | (weight > 1 ? WEIGHT : 0) |
@@ -112,6 +112,7 @@ class Acquisition {
    * @returns {Promise<Hold | Retry>}
    */
   async #try(connection) {
+    if (this.#order.resource) connection.requirePools();
     const began = runningTime();
     // It is for the queue: however short it is, a client that has just been made may connect.
     if (this.#until === Infinity && this.#order.waitMs > 0) this.#until = this.#trip.deadline = began + this.#order.waitMs;
@@ -150,7 +151,7 @@ class Acquisition {
       } else if (postponed) {
         const { reply, since } = postponed.answer;
         postponed.drop();
-        if (!this.#core.closing) this.#core.byKey.displace(this.#order, Number(reply?.token), since); // the grant still proves the loss
+        if (!this.#core.closing) this.#core.byKey.displace(this.#order, Number(reply?.token), reply?.resource, since); // the grant still proves the loss
         this.#core.refuse(this.#request, postponed.answer);
         this.#open = null;
       } else if (call) {
@@ -172,7 +173,7 @@ class Acquisition {
    * @returns {boolean}
    */
   #awaitsNotice({ connection, reply, since, heard }) {
-    if (reply?.status !== "A" || !this.#core.byKey.expectsNotice(this.#order, Number(reply.token))) return false;
+    if (reply?.status !== "A" || !this.#core.byKey.expectsNotice(this.#order, Number(reply.token), reply.resource)) return false;
     const validMs = Math.min(reply.leaseMs ?? 0, this.#order.bound ? connection.windowMs : Infinity);
     return now() < Math.min(heard + NOTICE_MS, since + validMs / 2) && runningTime() < this.#until + ANSWER_MS / 2;
   }
@@ -194,7 +195,7 @@ class Acquisition {
     }
     this.#open = null;
     const valid = token <= Number.MAX_SAFE_INTEGER && !unconfirmed && !this.#isOver(leaseMs, since + leaseMs - heard);
-    const admitted = valid && this.#core.byKey.displace(this.#order, Number(token), since);
+    const admitted = valid && this.#core.byKey.displace(this.#order, Number(token), reply.resource, since);
     if (admitted) return new Hold(this.#core, this.#order, this.#request, { ...answer, reply });
     this.#core.decline(this.#request, token, connection);
     if (token > Number.MAX_SAFE_INTEGER) {
@@ -249,7 +250,8 @@ class Acquisition {
     } else if (reply.status !== "X") {
       this.#open = null;
       const holder = reply.detail ? ` (holder: ${JSON.stringify(reply.detail)})` : "";
-      throw this.#notGranted(reply.status === "C" ? this.#withdrawn() : undefined, holder);
+      const disabled = reply.resource && ` (resource ${JSON.stringify(reply.resource)} is disabled: ${reply.disabledFor})`;
+      throw this.#notGranted(reply.status === "C" ? this.#withdrawn() : undefined, disabled || holder);
     } else if (reply.code !== UNAVAILABLE && (reply.code !== LIMIT || this.#asked === 1)) {
       this.#open = null; // a limit can apply before the ticket of an earlier sending is looked up
     }

@@ -46,7 +46,7 @@ function readOrders(keys, options) {
   if (!Array.isArray(keys)) throw invalid("keys", `a ${typeof keys}; must be an array of strings`, TypeError);
   const orders = keys.map((key) => readAcquireOptions(key, options));
   if (new Set(keys).size < keys.length) throw invalid("keys", "a key is listed twice");
-  for (const name of /** @type {const} */ (["ticket", "onContended"])) {
+  for (const name of /** @type {const} */ (["ticket", "onContended", "resource"])) {
     if (orders[0]?.[name]) throw invalid(name, "only for a single key", TypeError);
   }
   return orders;

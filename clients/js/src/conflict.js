@@ -1,5 +1,6 @@
 // A server that does not know a lock, such as one that has restarted without a journal, can grant its key to the same client
-// again. That proves the loss of the earlier lock. Two grants of a semaphore are not compared.
+// again. That proves the loss of the earlier lock. Two grants of a semaphore are not compared, nor those of different
+// resources of a pool.
 
 import { Registry } from "./registry.js";
 
@@ -28,10 +29,11 @@ export class KeyIndex {
    *
    * @param {import("./options.js").Order} order
    * @param {number} token
+   * @param {string | undefined} resource
    * @returns {boolean}
    */
-  expectsNotice(order, token) {
-    return this.#holds.has(order.key) && this.#conflicts(order, token).some((old) => old.token < token);
+  expectsNotice(order, token, resource) {
+    return this.#holds.has(order.key) && this.#conflicts(order, token, resource).some((old) => old.token < token);
   }
 
   /**
@@ -40,11 +42,12 @@ export class KeyIndex {
    *
    * @param {import("./options.js").Order} order
    * @param {number} token
+   * @param {string | undefined} resource
    * @param {number} notBefore the earliest time at which the node can have responded
    * @returns {boolean} whether the grant may be used
    */
-  displace(order, token, notBefore) {
-    const conflicts = this.#conflicts(order, token);
+  displace(order, token, resource, notBefore) {
+    const conflicts = this.#conflicts(order, token, resource);
     if (conflicts.some((old) => token < old.token && notBefore <= old.received)) return false;
     for (const old of conflicts) old.lose("denied");
     return true;
@@ -53,11 +56,13 @@ export class KeyIndex {
   /**
    * @param {import("./options.js").Order} order
    * @param {number} token
+   * @param {string | undefined} resource
    * @returns {Hold[]}
    */
-  #conflicts(order, token) {
+  #conflicts(order, token, resource) {
     const conflicts = [];
     for (const old of this.#holds.get(order.key) ?? []) {
+      if (resource && old.resource && resource !== old.resource) continue;
       if (old.canShareKeyWith(order, token)) break;
       if (old.held) conflicts.push(old); // an expiry keeps its own reason
     }

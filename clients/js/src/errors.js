@@ -6,7 +6,7 @@
  * - `RELEASED`: the lock was released before
  * - `NO_ACTIVE`: no node that serves could be reached; the message lists them
  * - `UNAUTHORIZED`: the auth token is missing or wrong, or does not allow this key
- * - `MISMATCH`: the key is in use with other slots, or in another mode
+ * - `MISMATCH`: the key is in use with other slots, or in another mode; a pool is a mode
  * - `UPGRADE_NEEDED`: some nodes are too old for this client or for the request; the message names them
  * - `SERVER`: another refusal by a node, with its `serverCode`
  * - `CLOSED`: the client was closed
@@ -70,8 +70,12 @@ export const lostError = (key, token, reason, advice = "") =>
 /** @param {string} [what] */
 export const closedError = (what) => new HoldfastError("CLOSED", `${what ? `${what}: ` : ""}the client is closed`);
 
-/** @param {string | undefined} node */
-export const tooOldError = (node) => new HoldfastError("UPGRADE_NEEDED", `node ${node} is older than 0.2.3: upgrade it`, { serverCode: 9 });
+/**
+ * @param {string | undefined} node
+ * @param {string} [needed]
+ */
+export const tooOldError = (node, needed = "0.2.3") =>
+  new HoldfastError("UPGRADE_NEEDED", `node ${node} is older than ${needed}: upgrade it`, { serverCode: 9 });
 
 /** The error codes of the protocol that mean more to a program than "refused". */
 const SERVER_CODES = new Map([

@@ -82,6 +82,7 @@ export class Hold {
     this.received = heard;
     this.slot = reply.slot ?? null;
     this.slotNumbers = slotNumbersOf(reply);
+    this.resource = reply.resource ?? null;
     this.#lease = new Lease(since, leaseMs, heard + order.maxHoldMs, order.autoExtend);
     this.#grantedOn = connection;
     this.#carriers = this.#tied ? new Set() : null;
@@ -472,7 +473,7 @@ export class Hold {
   #sendReattachment(connection) {
     const drops = this.#beginMove(connection);
     const flags = (this.#request.flags ?? 0) | TRY | RETRY;
-    return connection.send({ ...this.#request, flags, waitMs: 0, attempt: FIND_ONLY, epoch: this.#epoch }, (answer) => {
+    return connection.send({ ...this.#request, flags, waitMs: 0, resource: "", attempt: FIND_ONLY, epoch: this.#epoch }, (answer) => {
       const reply = decision(answer);
       if (reply && reply.token !== this.#token) {
         this.#core.refuse(this.#request, answer); // the old grant had ended, so any other is new

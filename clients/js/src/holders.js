@@ -110,9 +110,9 @@ function ask(trip, request) {
  * @returns {Holders}
  */
 function present({ holders = [], total = 0, slots = 0, used = 0, shared = false }) {
-  const list = holders.map(({ owner, value, slot, moreSlots = [], token, leaseMs }) => ({
+  const list = holders.map(({ owner, value, slot, moreSlots = [], token, leaseMs, resource = null }) => ({
     owner, value, slot, token: token > 0n && token <= Number.MAX_SAFE_INTEGER ? Number(token) : null, remainingMs: leaseMs,
-    weight: 1 + moreSlots.length, slotNumbers: slotNumbersOf({ slot, moreSlots }),
+    weight: 1 + moreSlots.length, slotNumbers: slotNumbersOf({ slot, moreSlots }), resource,
   }));
   return Object.assign(list, { total, slots, slotsUsed: used || total, shared });
 }

@@ -15,6 +15,8 @@ export class Lock {
     this.slot = hold.slot;
     /** All its numbers in a semaphore, in ascending order; empty if it has none. */
     this.slotNumbers = hold.slotNumbers;
+    /** The resource that a pool has granted; null for other locks. */
+    this.resource = hold.resource;
   }
 
   /** Whether the lock is surely held, by this machine's monotonic clock. */

@@ -3,7 +3,9 @@
 import { hostname } from "node:os";
 import { basename } from "node:path";
 import { types } from "node:util";
-import { CONTROLS, MAX_KEY_BYTES, MAX_OWNER_BYTES, MAX_VALUE_BYTES, MAX_WEIGHT, TICKET_BYTES } from "./wire.js";
+import {
+  CONTROLS, MAX_KEY_BYTES, MAX_OWNER_BYTES, MAX_REASON_BYTES, MAX_RESOURCE_BYTES, MAX_VALUE_BYTES, MAX_WEIGHT, TICKET_BYTES,
+} from "./wire.js";
 
 export const DEFAULT_PORT = 7620;
 export const MAX_ADDRESSES = 64;
@@ -21,7 +23,7 @@ export const CLIENT_OPTIONS = [
 ];
 const ACQUIRE_OPTIONS = [
   "leaseMs", "waitMs", "shared", "slots", "autoExtend", "maxHoldMs", "bound", "ticket", "signal", "onContended", "onLost",
-  "resize", "value", "weight", "owner",
+  "resize", "value", "weight", "owner", "resource",
 ];
 const TRY_OPTIONS = [...ACQUIRE_OPTIONS, "holdAtLeastMs"];
 
@@ -283,6 +285,38 @@ export function readKey(key) {
 }
 
 /**
+ * @param {unknown} text the name of a resource
+ * @param {boolean} [pattern] it may also be a prefix and "*", or "*" alone
+ * @returns {string}
+ */
+function readResource(text, pattern = false) {
+  if (typeof text !== "string") throw invalid("resource", `${show(text)}; must be a string`, TypeError);
+  const wildcard = pattern && text.endsWith("*");
+  const name = checkText("resource", wildcard ? text.slice(0, -1) : text, wildcard ? 0 : 1, MAX_RESOURCE_BYTES);
+  if (name.includes("*")) throw invalid("resource", `${show(text)}; a name cannot contain "*", and only the pattern of an acquire may end with it`);
+  return text;
+}
+
+/**
+ * @param {unknown} key
+ * @param {unknown} name
+ * @param {unknown} options
+ * @returns {import("./pools.js").Target}
+ */
+export function readTarget(key, name, options) {
+  return { key: readKey(key), resource: readResource(name), signal: readSignal(checkNames(options, ["signal"])) };
+}
+
+/**
+ * @param {unknown} reason
+ * @returns {string}
+ */
+export function readReason(reason) {
+  if (typeof reason !== "string") throw invalid("reason", `${show(reason)}; must be a string`, TypeError);
+  return checkText("reason", reason, 1, MAX_REASON_BYTES);
+}
+
+/**
  * @param {unknown} key
  * @param {unknown} token
  * @returns {import("./bytoken.js").Grant}
@@ -324,6 +358,7 @@ export function readDelay(options) {
  * @property {number} slots
  * @property {number} weight
  * @property {boolean} resize
+ * @property {string} resource the pattern; empty = the key is no pool
  * @property {string} value empty = none
  * @property {string} owner empty = the client's
  * @property {boolean} autoExtend
@@ -372,8 +407,15 @@ export function readAcquireOptions(key, given, { block = false, trying = false }
   const holdAtLeastMs = readMs(options, "holdAtLeastMs", 0);
   if (holdAtLeastMs > Math.ceil(maxHoldMs)) throw invalid("holdAtLeastMs", `${holdAtLeastMs} is more than maxHoldMs, which is ${maxHoldMs}`);
   if (holdAtLeastMs > 0 && options.bound) throw invalid("holdAtLeastMs", "not together with bound; a bound lock ends with its connection");
+  const resource = options.resource === undefined ? "" : readResource(options.resource, true);
+  if (resource && (slots > 1 || shared || resize || options.onContended)) {
+    throw invalid("resource", "not together with slots, weight, resize, shared or onContended");
+  }
+  if (holdAtLeastMs > 0 && resource.endsWith("*")) {
+    throw invalid("holdAtLeastMs", "not together with a wildcard; another host would repeat the job on another resource");
+  }
   return {
-    key, shared, slots, weight, resize, autoExtend, maxHoldMs, holdAtLeastMs, leaseMs, ticket, block,
+    key, shared, slots, weight, resize, resource, autoExtend, maxHoldMs, holdAtLeastMs, leaseMs, ticket, block,
     gathering: false,
     value: readValue(options),
     owner: readOwner(options),

@@ -31,6 +31,7 @@ export const DETAILS = 128; // of a hello: add text for error messages to "not g
 /** Features in a welcome. */
 export const BASELINE = 1 | 4 | 8 | 16; // OPTIONS, HOLDERS, WEIGHTS and OWNERS; a node without them is refused
 export const FEATURE_LOSSLESS = 2; // no failover or restart undoes an answered release
+export const FEATURE_POOLS = 32;
 
 export const VERSION = 1;
 
@@ -40,6 +41,8 @@ export const MAX_KEY_BYTES = 1024;
 export const MAX_OWNER_BYTES = 255;
 export const MAX_VALUE_BYTES = 256;
 export const MAX_WEIGHT = 256;
+export const MAX_RESOURCE_BYTES = 128;
+export const MAX_REASON_BYTES = 256;
 export const TICKET_BYTES = 16;
 
 const HEADER_BYTES = 12;
@@ -52,7 +55,7 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * A request. Which fields count depends on `op`; those left out are zero.
  *
  * @typedef {object} Request
- * @property {"H" | "A" | "R" | "E" | "C" | "P" | "Q"} op
+ * @property {"H" | "A" | "R" | "E" | "C" | "P" | "Q" | "D" | "U"} op
  * @property {string} [key]
  * @property {number} [flags]
  * @property {number} [leaseMs]
@@ -63,6 +66,8 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * @property {number} [weight] sent only with WEIGHT
  * @property {bigint} [attempt] sent only with RETRY
  * @property {bigint} [epoch] sent only with an attempt
+ * @property {string} [resource] of an acquire: the pattern; of a disable or an enable: the name
+ * @property {string} [disabledFor] of a disable: the reason
  * @property {bigint} [after]
  * @property {bigint} [token]
  * @property {number} [options]
@@ -88,12 +93,14 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * @property {number | null} [slot]
  * @property {number[]} [moreSlots] of a grant with a weight above 1: its numbers after `slot`
  * @property {bigint} [epoch] of a grant or an extension: what the holder has yet to confirm
+ * @property {string} [resource] of a grant from a pool; of "not granted": a match, if all are disabled
+ * @property {string} [disabledFor] of "not granted": the reason of that resource
  * @property {bigint} [cursor]
  * @property {number} [total]
  * @property {number} [slots]
  * @property {number} [used] the sum of the holders' weights, if it differs from `total`
  * @property {boolean} [shared]
- * @property {{ token: bigint, leaseMs: number, slot: number | null, owner: string, value: string, moreSlots?: number[] }[]} [holders]
+ * @property {{ token: bigint, leaseMs: number, slot: number | null, owner: string, value: string, moreSlots?: number[], resource?: string }[]} [holders]
  * @property {string} [reason]
  * @property {number} [waiters]
  * @property {string} [nodes] the cluster, as NAME=HOST:PORT#INSTANCE separated by spaces
@@ -137,8 +144,8 @@ export function encodeRequest(request, id, attemptNumber = request.attempt) {
       const valueEnd = value ? 28 + value.length : 26;
       const attemptAt = valueEnd + (weighted ? 2 : 0);
       const ownerAt = attemptAt + 17; // after attempt, options and epoch
-      const owner = request.owner ? Buffer.from(request.owner) : null;
-      const size = owner ? ownerAt + 2 + owner.length : attemptAt + (attempt ? 8 : 0) + tail;
+      const owner = request.owner || request.resource ? encodeTexts(request.owner ?? "", ...(request.resource ? [request.resource] : [])) : null;
+      const size = owner ? ownerAt + owner.length : attemptAt + (attempt ? 8 : 0) + tail;
       const frame = newFrame(request, id, size);
       const at = frame.length - size;
       frame.writeUInt32BE(request.leaseMs ?? 0, at);
@@ -151,7 +158,7 @@ export function encodeRequest(request, id, attemptNumber = request.attempt) {
       if (attempt) frame.writeBigUInt64BE(attempt, at + attemptAt);
       if (tail) frame[at + attemptAt + 8] = request.options ?? 0;
       if (epoch) frame.writeBigUInt64BE(epoch, at + attemptAt + 9);
-      owner?.copy(frame, frame.writeUInt16BE(owner.length, at + ownerAt));
+      owner?.copy(frame, at + ownerAt);
       return frame;
     }
     case "Q": {
@@ -166,6 +173,15 @@ export function encodeRequest(request, id, attemptNumber = request.attempt) {
       let at = frame.writeBigUInt64BE(request.token ?? 0n, frame.length - size);
       if (request.op === "E") at = frame.writeUInt32BE(request.leaseMs ?? 0, at);
       if (request.options) frame[at] = request.options;
+      return frame;
+    }
+    case "D":
+    case "U": {
+      const texts = encodeTexts(request.resource ?? "", ...(request.op === "D" ? [request.disabledFor ?? ""] : []));
+      const size = texts.length + (request.op === "U" ? 8 : 0);
+      const frame = newFrame(request, id, size);
+      texts.copy(frame, frame.length - size);
+      if (request.op === "U") frame.writeBigUInt64BE(request.token ?? 0n, frame.length - 8);
       return frame;
     }
     case "C": {
@@ -195,6 +211,17 @@ function encodeHello(request, id) {
   }
   if (request.options) frame[at] = request.options;
   return frame;
+}
+
+/**
+ * @param {...string} texts
+ * @returns {Buffer} each as a str
+ */
+function encodeTexts(...texts) {
+  const bytes = Buffer.allocUnsafe(texts.reduce((sum, text) => sum + 2 + Buffer.byteLength(text), 0));
+  let at = 0;
+  for (const text of texts) at = bytes.writeUInt16BE(bytes.write(text, at + 2), at) + Buffer.byteLength(text);
+  return bytes;
 }
 
 /**
@@ -390,14 +417,15 @@ const decodeHolders = (reply, fields) => {
 };
 
 /**
- * Reads the optional list of a grant's further slot numbers. Other trailing bytes are ignored.
+ * Reads the optional list of a grant's further slot numbers, or its resource after an empty list. Other trailing bytes are ignored.
  *
- * @param {{ slot?: number | null, moreSlots?: number[] }} grant
+ * @param {{ slot?: number | null, moreSlots?: number[], resource?: string }} grant
  * @param {Fields} fields
  */
 function decodeMoreSlots(grant, fields) {
   if (!fields.hasText()) return;
   const list = fields.nested();
+  if (!list.has(1) && fields.hasText()) grant.resource = fields.text();
   const numbers = [];
   while (list.has(2)) numbers.push(list.u16());
   if (numbers.length > 0 && !list.has(1)) grant.moreSlots = numbers;
@@ -485,11 +513,20 @@ const DECODERS = {
   RM: decodeMoved,
   EM: decodeMoved,
   QM: decodeMoved,
+  DM: decodeMoved,
+  UM: decodeMoved,
   QH: decodeHolders, // more frames follow
   QQ: decodeHolders,
   AT(reply, fields) {
-    if (fields.hasText()) reply.detail = fields.text();
+    const [detail, resource, reason] = [0, 1, 2].map(() => (fields.hasText() ? fields.text() : undefined));
+    if (detail) reply.detail = detail;
+    if (resource && reason !== undefined) Object.assign(reply, { resource, disabledFor: reason });
   },
+  UT(reply, fields) {
+    reply.token = fields.u64();
+  },
+  DD: decodeNothing,
+  UD: decodeNothing,
   AC(reply, fields) {
     if (fields.frame[fields.at] === 1) reply.replaced = true;
   },

@@ -33,7 +33,9 @@ function fail(id, error) {
 }
 
 const listed = (holders) => ({
-  holders: holders.map(({ owner, value, token, weight, slotNumbers }) => ({ owner, value, token: token ?? 0, weight, slot_numbers: slotNumbers })),
+  holders: holders.map(({ owner, value, token, weight, slotNumbers, resource }) => ({
+    owner, value, token: token ?? 0, weight, slot_numbers: slotNumbers, resource: resource ?? "",
+  })),
   total: holders.total, slots_used: holders.slotsUsed,
 });
 
@@ -59,22 +61,23 @@ const commands = {
   new({ addrs, options = {} }) {
     const given = Object.entries(options).filter(([name]) => OPTIONS[name]);
     client = new Client(addrs, Object.fromEntries(given.map(([name, value]) => [OPTIONS[name], value])));
-    return { ops: ["holders", "follow", "weight", "block", "max-hold"] };
+    return { ops: ["holders", "follow", "weight", "block", "max-hold", "pools"] };
   },
 
   async acquire({
     id, key, lease_ms: leaseMs, wait_ms: waitMs, max_hold_ms: maxHoldMs, mode, slots, weight, auto_extend: autoExtend, bound, ticket, block,
+    resource,
   }) {
     const controller = new AbortController();
     const options = {
       leaseMs, waitMs, maxHoldMs, slots: slots || undefined, autoExtend, bound, shared: mode === "shared", signal: controller.signal,
-      weight, ticket: ticket ? Buffer.from(ticket, "hex") : undefined,
+      weight, resource, ticket: ticket ? Buffer.from(ticket, "hex") : undefined,
       onLost: ({ reason }) => say({ event: "lost", lock: id, reason }),
     };
     const { lock, leave } = block ? enter(key, options) : { lock: client.acquire(key, options) };
     acquires.set(id, { controller, lock, leave });
-    const { token, remainingMs, slotNumbers } = await lock;
-    return { token, until_ms: Math.floor(remainingMs), slot_numbers: slotNumbers };
+    const { token, remainingMs, slotNumbers, resource: granted } = await lock;
+    return { token, until_ms: Math.floor(remainingMs), slot_numbers: slotNumbers, resource: granted ?? "" };
   },
 
   async release({ lock }) {
@@ -95,6 +98,8 @@ const commands = {
   },
 
   holders: async ({ key }) => listed(await client.holders(key)),
+  disable: ({ key, resource, reason }) => client.disable(key, resource, reason),
+  enable: ({ key, resource }) => client.enable(key, resource),
   cancel: ({ target }) => acquires.get(target)?.controller.abort(),
   held: async ({ lock }) => ({ held: (await acquires.get(lock).lock).held }),
   ready: () => client.ready(),

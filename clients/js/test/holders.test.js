@@ -31,7 +31,7 @@ test("a value lasts as long as its grant", async () => {
   await client.lead("value", { value, leaseMs: 60_000 }, async ({ token, slot }) => {
     const holders = await client.holders("value");
     const [{ remainingMs, ...holder }] = holders;
-    assert.deepEqual(holder, { owner: "me", value, token, slot: null, weight: 1, slotNumbers: [] });
+    assert.deepEqual(holder, { owner: "me", value, token, slot: null, weight: 1, slotNumbers: [], resource: null });
     assert.ok(remainingMs > 1000 && remainingMs <= 60_000);
     assert.deepEqual([holders.total, holders.shared, slot], [1, false, null]);
   });

@@ -85,7 +85,7 @@ test("an unchanged answer is not yielded", () => following(async (follower, node
   const answers = [page(1), page(2, record("v", "a later field"))];
   node.intercept("Q", (request) => request.reply("Q", answers.shift()), 2);
   assert.deepEqual([...(await follower.next()).value], [
-    { owner: "owner", value: "v", slot: null, token: 1, remainingMs: 30_000, weight: 1, slotNumbers: [] },
+    { owner: "owner", value: "v", slot: null, token: 1, remainingMs: 30_000, weight: 1, slotNumbers: [], resource: null },
   ]);
   assert.deepEqual(node.requests("Q").map((request) => [request.flags, cursorOf(request)]), [[1, 0], [1, 1], [1, 1]]);
 }));
