@@ -98,6 +98,10 @@ final class Acquire extends Call<Grant> {
             fail(notAcquired("this thread already holds the key through another client"));
             return;
         }
+        if (!spec.resource.isEmpty() && !connection.welcome.has(Welcome.POOLS)) {
+            failForLackOfPools(connection);
+            return;
+        }
         long wait = remainingWait();
         Frame frame = ticket.acquire(wait, core.random());
         if (wait == 0) {
@@ -123,7 +127,9 @@ final class Acquire extends Call<Grant> {
             onGrant(answered, reply);
         } else {
             Repair.record(answered, ticket, 0);
-            if (reply.status == Reply.NOT_GRANTED) {
+            if (reply.status == Reply.NOT_GRANTED && !reply.resource.isEmpty()) {
+                fail(notAcquired("not granted in time (resource \"" + reply.resource + "\" is disabled: " + reply.disabledFor + ")"));
+            } else if (reply.status == Reply.NOT_GRANTED) {
                 String holder = reply.detail.isEmpty() ? "" : " (holder: \"" + reply.detail + "\")";
                 fail(notAcquired("not granted in time" + holder));
             } else {
@@ -146,7 +152,7 @@ final class Acquire extends Call<Grant> {
     }
 
     private boolean expectsNotice(Reply grant) {
-        List<Hold> conflicts = core.holds.conflicts(ticket, grant.token);
+        List<Hold> conflicts = core.holds.conflicts(ticket, grant);
         return !conflicts.isEmpty() && conflicts.stream().anyMatch(old -> old.token < grant.token && core.loop.now() < old.lease.until());
     }
 
@@ -178,7 +184,7 @@ final class Acquire extends Call<Grant> {
     private void accept(Request answered, Reply reply, long start, List<Reply> pushes) {
         Connection connection = answered.connection();
         long now = core.loop.now();
-        List<Hold> conflicts = core.holds.conflicts(ticket, reply.token);
+        List<Hold> conflicts = core.holds.conflicts(ticket, reply);
         Lease lease = new Lease(start, now, reply.lease, leaseAt(connection), now + spec.maxHold);
         if (lease.lostAt(spec.extendWhile != null) <= now) {
             refuse(answered, reply, "its lease had ended");
@@ -276,7 +282,7 @@ final class Acquire extends Call<Grant> {
             Withdrawal.abandon(core, ticket, request, uncertain);
             if (postponed != null) {
                 long token = postponed.reply.token;
-                List<Hold> lost = core.holds.conflicts(ticket, token).stream().filter(old -> old.token < token).toList();
+                List<Hold> lost = core.holds.conflicts(ticket, postponed.reply).stream().filter(old -> old.token < token).toList();
                 lost.forEach(Hold::displace); // the grant still proves their loss
                 lost.forEach(Hold::advance);
                 Release.decline(core, ticket, token, postponed.answered.connection());

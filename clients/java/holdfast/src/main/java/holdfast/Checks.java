@@ -13,6 +13,8 @@ final class Checks {
     /** The longest lease or wait that the protocol can express: about 49 days. */
     static final long MAX_WIRE_DURATION = 0xFFFF_FFFFL * MILLI;
 
+    private static final int MAX_RESOURCE = 128;
+
     private Checks() {}
 
     static IllegalArgumentException invalid(String name, String problem) {
@@ -65,6 +67,22 @@ final class Checks {
 
     static byte[] key(String key) {
         return label("key", key, 1, Frame.MAX_KEY);
+    }
+
+    static byte[] resource(String name) {
+        byte[] bytes = label("resource", name, 1, MAX_RESOURCE);
+        if (name.contains("*")) {
+            throw invalid("resource", "a name cannot contain \"*\", and only the pattern of an acquire may end with it");
+        }
+        return bytes;
+    }
+
+    /** Accepts the name of a resource, a prefix and "*", or "*" alone. */
+    static String pattern(String pattern) {
+        if (!notNull("resource", pattern).equals("*")) {
+            resource(pattern.endsWith("*") ? pattern.substring(0, pattern.length() - 1) : pattern);
+        }
+        return pattern;
     }
 
     /** Encodes text that may not contain control characters. */

@@ -14,8 +14,8 @@ import org.jspecify.annotations.Nullable;
  * A key as a reentrant {@link Lock}, with a fencing token. Its lease is extended for as long as the holding thread lives. So a
  * pooled thread that forgets to unlock keeps the key, unless you set {@link LockOptions#maxHold}.
  *
- * <p>A thread can reenter it through any instance with the same client and key. Every waiting thread queues at the server, so the
- * order is fair among all threads of all processes.
+ * <p>A thread can reenter it through any instance with the same client, key and {@linkplain LockOptions#resource pattern}. Every
+ * waiting thread queues at the server, so the order is fair among all threads of all processes.
  *
  * <p>Unlike a local lock, it can be lost. Reentering it then throws {@link LockLostException} and leaves the hold count unchanged.
  * {@link #unlock} lowers the count and then throws that exception. The thread acquires the key afresh once the count is zero, or
@@ -36,6 +36,7 @@ public final class FencedLock implements Lock {
 
     private final Core core;
     private final String key;
+    private final String entryKey; // in the ThreadState
     private final Spec spec;
     private final int mode;
 
@@ -50,6 +51,7 @@ public final class FencedLock implements Lock {
         spec.patient = true;
         this.core = core;
         this.key = key;
+        entryKey = spec.resource.isEmpty() ? key : key + '\0' + spec.resource;
         this.spec = spec.forBlock();
         mode = spec.shared ? 1 : 0;
     }
@@ -113,7 +115,7 @@ public final class FencedLock implements Lock {
         Entry entry = ownEntry();
         entry.counts[mode]--;
         if (entry.counts[0] + entry.counts[1] == 0) {
-            core.thread().remove(key, entry);
+            core.thread().remove(entryKey, entry);
             entry.grant.close();
         } else {
             throwIfLost(entry.grant);
@@ -149,20 +151,20 @@ public final class FencedLock implements Lock {
 
     /** Returns whether the calling thread has locked it, and has not lost it. After false, the thread can lock it again. */
     public boolean isHeldByCurrentThread() {
-        Entry entry = core.thread().find(key, mode);
+        Entry entry = core.thread().find(entryKey, mode);
         if (entry == null) {
             return false;
         }
         boolean held = entry.grant.isHeld();
         if (!held) {
-            core.thread().acknowledgeLoss(key, entry);
+            core.thread().acknowledgeLoss(entryKey, entry);
         }
         return held;
     }
 
     /** Returns how often the calling thread has yet to unlock its latest grant, even if it is lost. */
     public int getHoldCount() {
-        Entry entry = core.thread().find(key, mode);
+        Entry entry = core.thread().find(entryKey, mode);
         return entry == null ? 0 : entry.counts[mode];
     }
 
@@ -172,7 +174,7 @@ public final class FencedLock implements Lock {
     }
 
     private Entry ownEntry() {
-        Entry entry = core.thread().find(key, mode);
+        Entry entry = core.thread().find(entryKey, mode);
         if (entry == null) {
             throw new IllegalMonitorStateException("this thread has not locked \"" + key + "\"");
         }
@@ -188,7 +190,7 @@ public final class FencedLock implements Lock {
 
     /** Returns null once the thread has the lock, or else why a limited wait has failed. */
     private <E extends Exception> @Nullable NotAcquiredException enter(long maxWait, Futures.Waiter<Grant, E> waiter) throws E {
-        Entry entry = core.thread().locks.get(key);
+        Entry entry = core.thread().locks.get(entryKey);
         if (entry == null) {
             return acquire(maxWait, waiter);
         }
@@ -237,9 +239,9 @@ public final class FencedLock implements Lock {
         entry.counts[mode] = 1;
         ThreadState thread = core.thread();
         try {
-            thread.locks.put(key, entry);
+            thread.locks.put(entryKey, entry);
         } catch (OutOfMemoryError e) { // a map grows after it has taken the entry
-            thread.remove(key, entry);
+            thread.remove(entryKey, entry);
             throw e;
         }
         return entry;

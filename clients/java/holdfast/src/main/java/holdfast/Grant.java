@@ -24,9 +24,14 @@ public final class Grant implements AutoCloseable {
         return hold.ticket.key;
     }
 
-    /** Returns the fencing token. A later grant of the key has a higher one. */
+    /** Returns the fencing token. A later grant of the key, or of a pool's resource, has a higher one. */
     public long token() {
         return hold.token;
+    }
+
+    /** Returns the resource that a pool has granted. It is empty for other locks. Fence by key and resource together. */
+    public String resource() {
+        return hold.resource;
     }
 
     /** Returns the lowest of the {@link #slotNumbers}. */

@@ -36,6 +36,9 @@ public final class Grants implements AutoCloseable, Iterable<Grant> {
         if (spec.ticket != null) {
             throw Checks.invalid("ticket", "is only for a single key");
         }
+        if (!spec.resource.isEmpty()) {
+            throw Checks.invalid("resource", "is only for a single key");
+        }
         long deadline = core.loop.now() + (spec.maxWait == Spec.UNSET ? FOREVER : spec.maxWait);
         for (int round = 0; round <= RETRIES_AFTER_LOSS; round++) {
             Grants grants = new Grants();

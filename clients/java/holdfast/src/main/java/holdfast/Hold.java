@@ -26,6 +26,7 @@ final class Hold {
     final long token;
     final long granted; // when the grant arrived
     final List<Integer> slotNumbers;
+    final String resource; // empty if the key is no pool
     final Lease lease;
     final Grant grant;
     final Releases releases;
@@ -61,6 +62,7 @@ final class Hold {
         this.lease = lease;
         token = reply.token;
         slotNumbers = reply.slotNumbers;
+        resource = reply.resource;
         granted = core.loop.now();
         cluster = origin.cluster;
         instance = origin.welcome.instance();
@@ -116,9 +118,9 @@ final class Hold {
         return loss;
     }
 
-    /** For any thread. Whether the other ticket has to wait for the end of this hold. */
+    /** For any thread. Whether the other ticket has to wait for the end of this hold. A wildcard never equals a resource. */
     boolean excludes(Ticket other) {
-        return ticket.key.equals(other.key) && ticket.spec.excludes(other.spec) && isHeld();
+        return ticket.key.equals(other.key) && resource.equals(other.spec.resource) && ticket.spec.excludes(other.spec) && isHeld();
     }
 
     /** For any thread. Whether the node belongs to the cluster that has granted it, or is the node that has. */

@@ -7,7 +7,7 @@ import java.util.List;
  *
  * @param list the oldest 1,000 holders, oldest first
  * @param total the number of all holders
- * @param slots the size of a semaphore
+ * @param slots the size of a semaphore, or the number of a pool's resources
  * @param slotsUsed the sum of all holders' weights
  * @param shared whether the holders are readers
  */

@@ -86,16 +86,17 @@ final class Holds {
 
     /**
      * Returns the holds that no server would grant together with a new one. A server that does not know them can do that, for example
-     * after a restart without a journal. Two grants of a semaphore are not compared.
+     * after a restart without a journal. Two grants of a semaphore are not compared, nor those of different resources of a pool.
      */
-    List<Hold> conflicts(Ticket ticket, long token) {
+    List<Hold> conflicts(Ticket ticket, Reply grant) {
         Entry entry = byKey.get(ticket.key);
         if (entry == null) {
             return List.of();
         }
         // Those that are held do not conflict with each other, so a grant that fits one of them fits all.
         return entry.holds.stream().filter(old -> !old.ending.isOver()) // isHeld could remove it from the set
-                .takeWhile(old -> !old.canShareKeyWith(ticket.spec, token)).toList();
+                .filter(old -> old.resource.isEmpty() || grant.resource.isEmpty() || old.resource.equals(grant.resource))
+                .takeWhile(old -> !old.canShareKeyWith(ticket.spec, grant.token)).toList();
     }
 
     /** Runs a task now, or when the client has stopped holding the key. */

@@ -103,6 +103,15 @@ public final class LockOptions {
         return with(s -> s.resize = true);
     }
 
+    /**
+     * Takes one resource of a pool, and {@link Grant#resource} says which. The pattern is a name, a prefix followed by {@code *}, or
+     * {@code *} for any. It is not for semaphores, shared locks, {@link #onContended}, several keys or a leader, and a wildcard is
+     * not for {@link #holdAtLeast}.
+     */
+    public LockOptions resource(String pattern) {
+        return with(s -> s.resource = Checks.pattern(pattern));
+    }
+
     /** Sets up to 256 bytes of text that others can read with {@link Holdfast#holders}. */
     public LockOptions value(String value) {
         return with(s -> s.value = Checks.utf8("value", value, 0, MAX_VALUE));

@@ -1,6 +1,6 @@
 package holdfast;
 
-/** The key is in use with other slots or in another mode. */
+/** The key is in use with other slots or in another mode. A pool is a mode. */
 public final class MismatchException extends ServerException {
     private static final long serialVersionUID = 1;
 

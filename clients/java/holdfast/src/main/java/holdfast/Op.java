@@ -9,6 +9,8 @@ final class Op {
     static final char CANCEL = 'C';
     static final char PING = 'P';
     static final char HOLDERS = 'Q';
+    static final char DISABLE = 'D';
+    static final char ENABLE = 'U';
 
     // Pushes.
     static final char CHALLENGE = 'P';

@@ -28,6 +28,8 @@ final class Reply {
     static final char ERROR = 'X';
     static final char HOLDERS = 'Q';
     static final char MORE_HOLDERS = 'H';
+    static final char DONE = 'D';
+    static final char DISABLED = 'T';
 
     // Reasons for a loss.
     static final char EXPIRED = 'X';
@@ -63,6 +65,8 @@ final class Reply {
     int code;
     String message = "";
     String detail = ""; // a holder's label if not granted; in a redirect, why no node serves
+    String resource = ""; // of a grant from a pool; if not granted, a match, if all are disabled
+    String disabledFor = ""; // the reason of that match
     String address = "";
     String node = "";
     String nodes = "";
@@ -131,6 +135,8 @@ final class Reply {
             case Op.CANCEL -> status == CANCELLED || status == NOT_WAITING;
             case Op.PING -> status == PONG;
             case Op.HOLDERS -> status == HOLDERS || status == MORE_HOLDERS || status == MOVED;
+            case Op.DISABLE -> status == DONE || status == MOVED;
+            case Op.ENABLE -> status == DONE || status == DISABLED || status == MOVED;
             default -> false;
         };
     }
@@ -142,17 +148,22 @@ final class Reply {
             welcome = readWelcome(in);
         } else if (op == Op.HOLDERS) {
             readHolders(in);
+        } else if (op == Op.ENABLE && status == DISABLED) {
+            token = in.getLong();
         } else if (status == GRANTED) {
             token = in.getLong();
             lease = millis(in);
             int slot = in.remaining() >= 2 ? u16(in) : NO_SLOT;
             epoch = in.remaining() >= 8 ? in.getLong() : 0;
             slotNumbers = readSlots(slot, in);
+            resource = readResource(slot, in);
         } else if (status == EXTENDED) {
             lease = millis(in);
             epoch = in.remaining() >= 8 ? in.getLong() : 0;
         } else if (status == NOT_GRANTED) {
             detail = optionalText(in);
+            resource = optionalText(in);
+            disabledFor = optionalText(in);
         } else if (op == Op.ACQUIRE && status == CANCELLED) {
             replaced = in.hasRemaining() && u8(in) == 1;
         }
@@ -222,7 +233,12 @@ final class Reply {
         String owner = text(in);
         String value = text(in);
         take(in, Math.min(8, in.remaining())); // the grant's age
-        return new Holder(owner, value, holderToken, remaining, readSlots(slot, in));
+        return new Holder(owner, value, holderToken, remaining, readSlots(slot, in), readResource(slot, in));
+    }
+
+    /** A grant from a pool has no slot, and its resource follows an empty list of further ones. */
+    private static String readResource(int slot, ByteBuffer in) {
+        return slot == NO_SLOT && !optionalString(in).hasRemaining() ? optionalText(in) : "";
     }
 
     private static List<Integer> readSlots(int lowest, ByteBuffer in) {

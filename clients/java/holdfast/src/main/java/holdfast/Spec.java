@@ -26,6 +26,7 @@ final class Spec {
     boolean patient;
     boolean delaysClose;
     boolean leads;
+    String resource = ""; // the pattern; empty if the key is no pool
     byte[] value = {};
     byte[] owner = {}; // empty for the client's
     byte @Nullable [] ticket;
@@ -48,6 +49,7 @@ final class Spec {
         copy.patient = patient;
         copy.delaysClose = delaysClose;
         copy.leads = leads;
+        copy.resource = resource;
         copy.value = value;
         copy.owner = owner;
         copy.ticket = ticket;
@@ -103,6 +105,12 @@ final class Spec {
         }
         if (weight > Math.max(slots, 1)) {
             throw Checks.invalid("weight", "is " + weight + "; must be at most slots, which is " + Math.max(slots, 1));
+        }
+        if (!resource.isEmpty() && (slots > 1 || shared || resize || onContended != null)) {
+            throw Checks.invalid("resource", "cannot be combined with slots, weight, resize, shared or onContended");
+        }
+        if (holdAtLeast > 0 && resource.endsWith("*")) {
+            throw Checks.invalid("holdAtLeast", "cannot be combined with a wildcard: another host would repeat the job on another resource");
         }
         if (maxHold < FOREVER && extendWhile == null) {
             throw Checks.invalid("maxHold", "needs autoExtend; without it the lease ends the lock");

@@ -7,7 +7,7 @@ import org.jspecify.annotations.Nullable;
 
 /** The reentrant locks that one thread has taken from a client. It must not refer to the thread, which is its weak key. */
 final class ThreadState {
-    /** The locks that the thread reenters, by key. */
+    /** The locks that the thread reenters, by key, and for a pool also by pattern. */
     final Map<String, FencedLock.Entry> locks = new HashMap<>(2);
 
     /** The locks that the thread knows to be lost, and has yet to unlock. */
@@ -40,6 +40,9 @@ final class ThreadState {
 
     /** Whether the thread holds a lock that keeps the ticket from being granted. */
     boolean excludes(Ticket ticket) {
+        if (!ticket.spec.resource.isEmpty()) { // another pattern may have got that resource
+            return locks.values().stream().anyMatch(entry -> entry.grant.hold.excludes(ticket));
+        }
         FencedLock.Entry entry = locks.get(ticket.key);
         return entry != null && entry.grant.hold.excludes(ticket);
     }

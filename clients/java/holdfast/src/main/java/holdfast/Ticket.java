@@ -1,6 +1,7 @@
 package holdfast;
 
 import static holdfast.Time.MILLI;
+import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.security.NoSuchAlgorithmException;
 import java.security.SecureRandom;
@@ -65,8 +66,9 @@ final class Ticket {
             frame.u16(spec.weight);
         }
         long number = attempt > 1 && generated ? attempt : 0;
-        if (spec.owner.length > 0) {
-            return frame.u64(number).u8(0).u64(0).string(spec.owner); // no options and no epoch
+        if (spec.owner.length > 0 || !spec.resource.isEmpty()) {
+            frame.u64(number).u8(0).u64(0).string(spec.owner); // no options and no epoch
+            return spec.resource.isEmpty() ? frame : frame.string(spec.resource.getBytes(UTF_8));
         }
         return number == 0 ? frame : frame.u64(number);
     }

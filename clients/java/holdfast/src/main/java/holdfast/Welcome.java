@@ -5,6 +5,7 @@ record Welcome(boolean active, String node, long defaultLease, String instance, 
     /** The features OPTIONS, HOLDERS, WEIGHTS and OWNERS, which every node since 0.2.3 has. */
     static final int BASELINE = 1 | 4 | 8 | 16;
     static final int LOSSLESS = 2;
+    static final int POOLS = 32;
 
     /** Whether the node has no peers. The active node of a cluster always has a cluster ID. */
     boolean isStandalone() {

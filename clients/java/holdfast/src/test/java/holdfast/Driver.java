@@ -64,7 +64,7 @@ public final class Driver {
         switch ((String) command.get("op")) {
             case "new" -> {
                 client = build(command);
-                return () -> Map.of("ops", List.of("holders", "follow", "weight", "background-release", "block", "max-hold"));
+                return () -> Map.of("ops", List.of("holders", "follow", "weight", "background-release", "block", "max-hold", "pools"));
             }
             case "acquire" -> {
                 CompletableFuture<Grant> acquire = acquire(command, key);
@@ -126,6 +126,8 @@ public final class Driver {
         switch ((String) command.get("op")) {
             case "release" -> release(blocks.get(command.get("lock")), lock.get());
             case "ready", "ping" -> client.awaitReady(Duration.ofMinutes(1));
+            case "disable" -> client.disable(key, (String) command.get("resource"), (String) command.get("reason"));
+            case "enable" -> client.enable(key, (String) command.get("resource"));
             case "close" -> client.close();
             case "extend" -> {
                 lock.get().extend(millis(command, "lease_ms"));
@@ -176,6 +178,7 @@ public final class Driver {
                 case "mode" -> value.equals("shared") ? options.shared() : options;
                 case "slots" -> options.slots(((Long) value).intValue());
                 case "weight" -> options.weight(((Long) value).intValue());
+                case "resource" -> options.resource((String) value);
                 case "auto_extend" -> options.autoExtend((Boolean) value);
                 case "bound" -> value.equals(true) ? options.bound() : options;
                 case "ticket" -> options.ticket(HexFormat.of().parseHex((String) value));
@@ -191,14 +194,15 @@ public final class Driver {
 
     private static Map<String, Object> granted(Object id, Grant grant) {
         grant.onLost(loss -> System.out.println(Json.format(Map.of("event", "lost", "lock", id, "reason", loss.reason().name()))));
-        return Map.of("token", grant.token(), "until_ms", grant.remaining().toMillis(), "slot_numbers", grant.slotNumbers());
+        return Map.of("token", grant.token(), "until_ms", grant.remaining().toMillis(), "slot_numbers", grant.slotNumbers(),
+                "resource", grant.resource());
     }
 
     private static Map<String, Object> listed(Holders holders) {
         List<Object> list = new ArrayList<>();
         for (Holder h : holders.list()) {
             list.add(Map.of("owner", h.owner(), "value", h.value(), "token", h.token(), "weight", h.weight(),
-                    "slot_numbers", h.slotNumbers()));
+                    "slot_numbers", h.slotNumbers(), "resource", h.resource()));
         }
         return Map.of("holders", list, "total", holders.total(), "slots_used", holders.slotsUsed());
     }

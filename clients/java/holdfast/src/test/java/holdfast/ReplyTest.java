@@ -99,7 +99,8 @@ class ReplyTest {
                 "id", Integer.toUnsignedLong(reply.id), "key", reply.key, "epoch", Long.toUnsignedString(reply.epoch),
                 "reason", reply.reason, "waiters", Integer.toUnsignedLong(reply.waiters), "code", reply.code, "message", reply.message));
         fields.putAll(Map.of("address", reply.address, "node", reply.node, "nodes", reply.nodes, "cluster", reply.cluster,
-                "cursor", Long.toUnsignedString(reply.cursor), "detail", reply.detail));
+                "cursor", Long.toUnsignedString(reply.cursor), "detail", reply.detail, "resource", reply.resource,
+                "disabled_for", reply.disabledFor));
         Welcome welcome = reply.welcome;
         if (welcome != null) {
             fields.putAll(Map.of("node", welcome.node(), "default_lease_ms", welcome.defaultLease() / Time.MILLI,
@@ -116,7 +117,7 @@ class ReplyTest {
 
     private static Map<String, Object> fields(Holder holder) {
         Map<String, Object> fields = grantFields(holder.token(), holder.remaining().toNanos(), holder.slotNumbers());
-        fields.putAll(Map.of("owner", holder.owner(), "value", holder.value()));
+        fields.putAll(Map.of("owner", holder.owner(), "value", holder.value(), "resource", holder.resource()));
         return fields;
     }
 
