@@ -61,6 +61,7 @@ func (c *conn) readLoop() {
 			used += n
 			r.Key, r.Auth = bytes.Clone(r.Key), bytes.Clone(r.Auth)
 			r.Owner, r.Software = bytes.Clone(r.Owner), bytes.Clone(r.Software)
+			r.Resource, r.Value = bytes.Clone(r.Resource), bytes.Clone(r.Value)
 			c.handleRequest(r)
 		}
 		in = in[:copy(in, in[used:])]

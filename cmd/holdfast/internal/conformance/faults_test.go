@@ -21,6 +21,7 @@ var errInjected = errors.New("sabotaged")
 var faults = mergeFaults(
 	connectFaults, pipeliningFaults, redirectFaults, dropFaults, releaseFaults, leaseFaults, pingFaults, extendOrderingFaults, boundFaults, cleanupFaults,
 	lateRequestFaults, failoverFaults, abandonedFaults, holdersFaults, weightFaults, conflictFaults, defaultFaults, maxHoldFaults, standaloneFaults,
+	poolFaults,
 )
 
 // alterWelcome returns an onReply hook that applies change to every welcome.

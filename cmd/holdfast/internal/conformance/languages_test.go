@@ -21,7 +21,7 @@ func TestOtherLanguages(t *testing.T) {
 	for _, r := range harness.Runtimes(t, "python") { // -S skips site imports, for a faster start
 		t.Run(r.Name+"-asyncio", func(t *testing.T) { checkDriver(t, nil, r.Program(t, "python3"), "-S", python) })
 		t.Run(r.Name+"-threads", func(t *testing.T) {
-			checkDriver(t, []string{"6", "11", "16", "17", "18"}, r.Program(t, "python3"), "-S", python, "--sync")
+			checkDriver(t, []string{"6", "11", "16", "17", "18", "23"}, r.Program(t, "python3"), "-S", python, "--sync")
 		})
 	}
 	for _, r := range harness.Runtimes(t, "node") {

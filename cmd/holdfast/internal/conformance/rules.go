@@ -10,10 +10,10 @@ func Rules() []Rule {
 	required := slices.Concat(
 		driverRules, connectionRules, connSelectionRules, pipeliningRules, redirectRules, dropRules, releaseRules, cancelRules, leaseRules, extendRules, pingRules,
 		extendOrderingRules, boundRules, replacementRules, ticketRules, replayRules, challengeRules, foreignNodeRules, holdersRules, weightRules,
-		oldNodeRules, foreignRedirectRules, conflictRules, defaultRules, maxHoldRules, standaloneRules,
+		oldNodeRules, foreignRedirectRules, conflictRules, defaultRules, maxHoldRules, standaloneRules, poolRules,
 	)
 	recommended := slices.Concat(
-		echoRules, attemptRules, inDoubtRules, abandonedRules, unansweredRules, nodeListRules, frozenNodeRules, redialRules, outageRules,
+		echoRules, attemptRules, inDoubtRules, abandonedRules, unansweredRules, nodeListRules, frozenNodeRules, redialRules, outageRules, poolMessageRules,
 	)
 	var rules []Rule
 	for i, s := range slices.Concat(required, recommended) {

@@ -82,6 +82,10 @@ func (s *session) handleCommand(cmd *lines.Command) {
 		})
 	case lines.OpFollow:
 		s.handleFollow(cmd)
+	case lines.OpDisable:
+		s.wg.Go(func() { s.respond(cmd.ID, s.client.Disable(context.Background(), cmd.Key, cmd.Resource, cmd.Reason)) })
+	case lines.OpEnable:
+		s.wg.Go(func() { s.respond(cmd.ID, s.client.Enable(context.Background(), cmd.Key, cmd.Resource)) })
 	case lines.OpClose:
 		s.wg.Go(func() { s.respond(cmd.ID, s.client.Close()) })
 	default:
@@ -114,7 +118,7 @@ func (s *session) handleNew(cmd *lines.Command) {
 		return
 	}
 	s.client = c
-	s.writeLine(&lines.Response{ID: cmd.ID, OK: true, Ops: []string{lines.OpHolders, lines.OpFollow, lines.CapabilityWeight, lines.CapabilityBlock, lines.CapabilityMaxHold}})
+	s.writeLine(&lines.Response{ID: cmd.ID, OK: true, Ops: []string{lines.OpHolders, lines.OpFollow, lines.CapabilityWeight, lines.CapabilityBlock, lines.CapabilityMaxHold, lines.CapabilityPools}})
 }
 
 func (s *session) handleAcquire(cmd *lines.Command) {
@@ -141,7 +145,7 @@ func (s *session) handleAcquire(cmd *lines.Command) {
 			s.respondError(cmd.ID, err)
 			return
 		}
-		s.writeLine(&lines.Response{ID: cmd.ID, OK: true, Token: lock.Token(), UntilMS: untilMS(lock), SlotNumbers: lock.SlotNumbers()})
+		s.writeLine(&lines.Response{ID: cmd.ID, OK: true, Token: lock.Token(), UntilMS: untilMS(lock), SlotNumbers: lock.SlotNumbers(), Resource: lock.Resource()})
 		s.reportLoss(c)
 	})
 }

@@ -42,7 +42,7 @@ func (s *session) respondHolders(id int, state client.KeyState, err error) {
 	}
 	resp := &lines.Response{ID: id, OK: true, Total: state.Total, SlotsUsed: state.SlotsUsed}
 	for _, h := range state.Holders {
-		resp.Holders = append(resp.Holders, lines.Holder{Owner: h.Owner, Value: h.Value, Token: h.Token, Weight: h.Weight, SlotNumbers: h.SlotNumbers()})
+		resp.Holders = append(resp.Holders, lines.Holder{Owner: h.Owner, Value: h.Value, Token: h.Token, Weight: h.Weight, SlotNumbers: h.SlotNumbers(), Resource: h.Resource})
 	}
 	s.writeLine(resp)
 }

@@ -76,6 +76,9 @@ func acquireOptions(cmd *lines.Command) (opts []client.AcquireOption, err error)
 	if cmd.MaxHoldMS != 0 {
 		opts = append(opts, client.WithMaxHold(time.Duration(cmd.MaxHoldMS)*time.Millisecond))
 	}
+	if cmd.Resource != "" {
+		opts = append(opts, client.WithResource(cmd.Resource))
+	}
 	if cmd.Bound {
 		opts = append(opts, client.BoundToConnection())
 	}

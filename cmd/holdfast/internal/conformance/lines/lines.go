@@ -28,6 +28,10 @@ type Command struct {
 	Bound      bool   `json:"bound,omitempty"`
 	Ticket     string `json:"ticket,omitempty"` // 32 hex digits; empty: the client generates one
 
+	// With CapabilityPools. OpDisable and OpEnable use Key too.
+	Resource string `json:"resource,omitempty"` // acquire: the pattern; disable, enable: the name
+	Reason   string `json:"reason,omitempty"`   // disable
+
 	Lock   int `json:"lock,omitempty"`   // release, extend, held: the id of the acquire
 	Target int `json:"target,omitempty"` // cancel: the id of the acquire
 }
@@ -43,6 +47,9 @@ const (
 	OpReady   = "ready"
 	OpClose   = "close"
 	OpPing    = "ping"
+
+	OpDisable = "disable" // only with CapabilityPools
+	OpEnable  = "enable"  // only with CapabilityPools
 )
 
 // Optional values of Command.Op. The suite sends one only if the response to OpNew lists it in Ops,
@@ -66,6 +73,10 @@ const CapabilityBlock = "block"
 
 // CapabilityMaxHold, in Response.Ops, says that the driver passes on Command.MaxHoldMS.
 const CapabilityMaxHold = "max-hold"
+
+// CapabilityPools, in Response.Ops, says that the driver passes on Command.Resource, reports resources,
+// and knows OpDisable and OpEnable.
+const CapabilityPools = "pools"
 
 // ModeShared is the Command.Mode of a shared lock.
 const ModeShared = "shared"
@@ -109,6 +120,8 @@ type Response struct {
 	SlotNumbers []int `json:"slot_numbers,omitempty"` // acquire
 	SlotsUsed   int   `json:"slots_used,omitempty"`   // holders, follow
 
+	Resource string `json:"resource,omitempty"` // acquire, with CapabilityPools
+
 	Event  string `json:"event,omitempty"` // one of the Event constants
 	Lock   int    `json:"lock,omitempty"`  // the id of the acquire
 	Reason string `json:"reason,omitempty"`
@@ -123,6 +136,8 @@ type Holder struct {
 	// With CapabilityWeight.
 	Weight      int   `json:"weight,omitempty"`
 	SlotNumbers []int `json:"slot_numbers,omitempty"`
+
+	Resource string `json:"resource,omitempty"` // with CapabilityPools
 }
 
 // The values of Response.Error.
