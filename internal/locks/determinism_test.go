@@ -57,6 +57,10 @@ func hashEffects(sum hash.Hash, fx *Effects) {
 			fmt.Fprintf(sum, "%+v ", *e.Origin)
 			e.Origin = nil
 		}
+		if e.List != nil {
+			fmt.Fprintf(sum, "%+v ", *e.List)
+			e.List = nil
+		}
 		fmt.Fprintf(sum, "%+v\n", e)
 	}
 	fmt.Fprintln(sum, fx.Seq)

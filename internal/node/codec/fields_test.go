@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/internal/locks"
+	"holdfast/internal/replica"
 )
 
 // unusedFields lists, for each kind of event that describes a holder or waiter, the fields of
@@ -17,6 +18,7 @@ var unusedFields = map[locks.EventKind]map[string]string{
 		"Wait":   "only waiters have it",
 		"Reason": "only for the end of a claim",
 		"Index":  "not about a claim",
+		"List":   "not about a claim",
 	},
 	locks.EventEnqueue: {
 		"Token":     "only holders have it",
@@ -26,6 +28,7 @@ var unusedFields = map[locks.EventKind]map[string]string{
 		"Waited":    "only holders have it",
 		"Reason":    "only for the end of a claim",
 		"Index":     "not about a claim",
+		"List":      "not about a claim",
 	},
 	locks.EventExtend: {
 		"Slots":     "set by the grant",
@@ -39,6 +42,7 @@ var unusedFields = map[locks.EventKind]map[string]string{
 		"Wait":      "only waiters have it",
 		"Reason":    "only for the end of a claim",
 		"Index":     "not about a claim",
+		"List":      "not about a claim",
 	},
 }
 
@@ -61,10 +65,14 @@ func TestEventFieldsAreStored(t *testing.T) {
 		"overdue shared holder": {locks.EventGrant, func(e *locks.Event) {
 			e.Flags, e.Slots, e.Weight, e.Slot, e.MoreSlots, e.Lease = holder, 1, 0, 0, "", 0
 		}},
-		"semaphore waiter":  {locks.EventEnqueue, func(e *locks.Event) { e.Flags, e.Weight = waiter&^locks.Shared, 2 }},
-		"shared waiter":     {locks.EventEnqueue, func(e *locks.Event) { e.Flags, e.Slots, e.Weight = waiter, 1, 0 }},
-		"extension":         {locks.EventExtend, func(e *locks.Event) { e.Flags, e.Overdue = holder, 0 }},
-		"overdue extension": {locks.EventExtend, func(e *locks.Event) { e.Flags, e.Lease = holder, 0 }},
+		"semaphore waiter": {locks.EventEnqueue, func(e *locks.Event) { e.Flags, e.Weight = waiter&^locks.Shared, 2 }},
+		"shared waiter":    {locks.EventEnqueue, func(e *locks.Event) { e.Flags, e.Slots, e.Weight = waiter, 1, 0 }},
+		"holder of a resource": {locks.EventGrant, func(e *locks.Event) {
+			e.Flags, e.Slots, e.Weight, e.Slot, e.MoreSlots, e.Overdue = locks.Bound, 1, 0, 0, "", 0
+		}},
+		"waiter for a resource": {locks.EventEnqueue, func(e *locks.Event) { e.Flags, e.Slots, e.Weight = locks.Bound, 1, 0 }},
+		"extension":             {locks.EventExtend, func(e *locks.Event) { e.Flags, e.Overdue = holder, 0 }},
+		"overdue extension":     {locks.EventExtend, func(e *locks.Event) { e.Flags, e.Lease = holder, 0 }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var want locks.Event
@@ -75,6 +83,9 @@ func TestEventFieldsAreStored(t *testing.T) {
 			}
 			want.Kind = tc.kind
 			tc.adjust(&want)
+			if want.Origin != nil && want.Flags&locks.Contended != 0 { // which no claim of a resource has
+				want.Origin.Resource = ""
+			}
 
 			roundTrip := func(events ...locks.Event) []locks.Event {
 				return new(Decoder).decodeAll(t, new(Encoder).Encode(events))
@@ -106,6 +117,25 @@ func TestEventFieldsAreStored(t *testing.T) {
 			table.Snapshot(now, 0, 1<<30, &snapshot)
 			expect("Table.Apply or Table.Snapshot", roundTrip(snapshot.Events...))
 		})
+	}
+}
+
+func TestListFieldsAreStored(t *testing.T) {
+	want := locks.Event{Kind: locks.EventList, Key: []byte("lab")}
+	fill(t, reflect.ValueOf(&want.Origin).Elem(), new(0))
+	fill(t, reflect.ValueOf(&want.List).Elem(), new(100))
+	want.List.Resources = append(want.List.Resources, locks.Resource{Name: "enabled", Added: 8}, locks.Resource{Name: "removed"})
+	for _, want.List.Op = range listOps {
+		run := new(Encoder).Encode([]locks.Event{want})
+		if got := new(Decoder).decodeAll(t, run); !reflect.DeepEqual(got, []locks.Event{want}) {
+			t.Errorf("decoded %+v, want %+v", got[0].List, want.List)
+		}
+		event, _, _ := replica.NextEvent(run)
+		for length := range len(event) {
+			if ok, _ := new(Decoder).decodeEvent(event[:length], new(locks.Event)); ok {
+				t.Errorf("the first %d of %d bytes decode", length, len(event))
+			}
+		}
 	}
 }
 

@@ -110,6 +110,9 @@ func (c *checker) fail(format string, args ...any) {
 func (c *checker) observeEvents(p *process, first replica.Position, events []locks.Event) {
 	for i := range events {
 		at := replica.Position{Epoch: first.Epoch, Seq: first.Seq + replica.Seq(i)}
+		if string(events[i].Key) == poolKey { // see pool.go
+			continue
+		}
 		switch e := &events[i]; e.Kind {
 		case locks.EventEpoch:
 			c.recordEpochStart(p, at)

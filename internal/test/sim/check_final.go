@@ -122,7 +122,7 @@ func describeKeys(t *locks.Table, now locks.Time) string {
 	})
 	var out []string
 	for name, k := range keys {
-		if name != "" {
+		if len(k.held)+len(k.queue) > 0 {
 			slices.Sort(k.held)
 			out = append(out, fmt.Sprintf("%s: holders %v, queue %v", name, k.held, k.queue))
 		}

@@ -19,6 +19,8 @@
 //  9. The cluster version rises once every member has been upgraded, and not before. Afterwards no
 //     old node receives events.
 //  10. One slow disk does not stall a cluster of three or more nodes.
+//  11. If nothing may be lost: no resource of a pool has two holders or a falling token, none is granted
+//     while it is disabled or removed, and no acknowledged change of the list is lost or undone.
 //
 // A run is a function of its seed. A failing run is shrunk by omitting faults while it still fails,
 // and is then printed. Messages call the nodes n0, n1, … in order of priority, the clients c0, c1, …
@@ -27,5 +29,5 @@
 //
 // Raft mode runs in the same world (raft_*_test.go), with the real Raft library and disks that lose
 // unsynced writes. Its oracle sees only the replies to clients, and checks for overlapping holders,
-// lost grants, stale responses or reads, and falling tokens. Invariants 8 and 9 apply too.
+// lost grants, stale responses or reads, and falling tokens. Invariants 8, 9 and 11 apply too.
 package sim

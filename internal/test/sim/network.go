@@ -12,6 +12,8 @@ import (
 // world is a virtual network and clock. It runs scheduled events in time order, all in one
 // goroutine.
 type world struct {
+	lab *lab // nil if the run has no pool
+
 	now          time.Duration
 	queue        eventHeap
 	lastEventSeq uint64

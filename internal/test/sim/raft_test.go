@@ -27,7 +27,7 @@ func TestRaftSimulation(t *testing.T) {
 		}
 		return
 	}
-	var next, grants, silent, pipelined atomic.Uint64
+	var next, grants, poolGrants, silent, pipelined atomic.Uint64
 	var wg sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		wg.Go(func() {
@@ -35,6 +35,9 @@ func TestRaftSimulation(t *testing.T) {
 				c := runRaftSimulation(*firstSeed+i, false)
 				grants.Add(uint64(len(c.oracle.ticketByToken)))
 				silent.Add(uint64(c.silentlyQueued))
+				if c.lab != nil {
+					poolGrants.Add(uint64(c.lab.grants))
+				}
 				if c.messages.maxInFlight > 2 {
 					pipelined.Add(1)
 				}
@@ -46,8 +49,8 @@ func TestRaftSimulation(t *testing.T) {
 	}
 	wg.Wait()
 	t.Logf("ran %d seeds, starting at %d: %d grants, %d waiters without a response, and %d runs with three or more entries in flight", *raftSeeds, *firstSeed, grants.Load(), silent.Load(), pipelined.Load())
-	if grants.Load() < 10**raftSeeds || silent.Load() < *raftSeeds || pipelined.Load() < *raftSeeds/4 {
-		t.Error("the workload is too light: want 10 grants and one waiter without a response per run, and three or more entries in flight in a quarter of the runs")
+	if grants.Load() < 10**raftSeeds || poolGrants.Load() < *raftSeeds || silent.Load() < *raftSeeds || pipelined.Load() < *raftSeeds/4 {
+		t.Error("the workload is too light: want 10 grants, one of a resource and one waiter without a response per run, and three or more entries in flight in a quarter of the runs")
 	}
 }
 
@@ -73,6 +76,7 @@ func runRaftSimulation(seed uint64, verbose bool) (c *raftCluster) {
 	c.mixReleases(c.rand)
 	c.startAll()
 	c.startClients()
+	c.startLab(seed, true, func() bool { return c.faultsEnded })
 	c.run(pickRandom(c.rand, c.randomDuration(time.Second), 2*time.Second, 2*time.Second)) // some faults hit the bootstrap
 	for range 3 + c.rand.IntN(10) {
 		c.injectFault()
@@ -81,6 +85,7 @@ func runRaftSimulation(seed uint64, verbose bool) (c *raftCluster) {
 	c.log("fault injection ends")
 	c.faultsEnded = true
 	c.healAndRecover()
+	c.lab.checkFinalList()
 	c.checkHistories()
 	return c
 }

@@ -101,6 +101,7 @@ func (s *simulation) run() string {
 		s.clients = append(s.clients, &client{sim: s, name: fmt.Sprintf("c%d", i), conns: map[*process]*clientConn{}})
 		s.clients[i].scheduleNextRound()
 	}
+	s.world.startLab(s.seed, s.checker.noLoss, func() bool { return s.faultsEnded })
 	s.world.run(2500 * time.Millisecond)
 	for i := 0; i < s.faultCount && s.checker.violation == ""; i++ {
 		// Each fault has its own random source, so that omitting one changes the others as little
@@ -116,6 +117,7 @@ func (s *simulation) run() string {
 	}
 	s.stopFaults()
 	s.awaitConvergence()
+	s.world.lab.checkFinalList()
 	s.checker.checkAllAnswered()
 	for _, p := range s.world.nodes {
 		if p.up && s.checker.violation == "" {
