@@ -28,13 +28,16 @@ func TestEveryReplyCodeIsMapped(t *testing.T) {
 		if frameForCode[code].kind == kindPush {
 			r.Op, r.Reason = 0, locks.ByExpiry
 		}
-		if frameForCode[code].kind == kindError && len(m[code]) == 0 && code != locks.Mismatch {
-			t.Errorf("%v has no message", code)
+		if code >= locks.NoSuchResource && code <= locks.UpgradeNeeded {
+			r.Detail = "the table's text"
 		}
 		var frame wire.Reply
 		if !m.FillFrame(&r, &frame) {
 			fmt.Fprintf(&got, "%v: not told\n", code)
 			continue
+		}
+		if frame.Status == wire.StatusError && len(frame.Message) == 0 {
+			t.Errorf("%v has no message", code)
 		}
 		fmt.Fprintf(&got, "%v: %c %s %s\n", code, frame.Op, formatStatus(frame.Status), formatFields(&frame))
 	}
