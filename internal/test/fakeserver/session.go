@@ -16,7 +16,7 @@ type session struct {
 	cancelID  uint32         // ID of the latest cancel; the table's reply has that of its target
 }
 
-// handle runs an acquire, a release, an extension or a cancel.
+// handle runs any request for the lock table.
 func (t *Table) handle(c *Conn, r *wire.Request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -12,6 +12,7 @@ func commandFor(r wire.Request) (cmd locks.Command) {
 		return locks.Command{Op: locks.OpCancel, Ref: uint64(r.Target)}
 	}
 	translate.FillCommand(&r, &cmd)
+	cmd.Operator = r.Op == wire.OpDisable // the fake has no scopes
 	return cmd
 }
 
@@ -20,8 +21,11 @@ func (c *Conn) frameFor(r *locks.Reply) (frame wire.Reply, ok bool) {
 	ok = errorMessages.FillFrame(r, &frame)
 	frame.ID = uint32(r.Ref)
 	wantsDetails := c.hello.Load().Options&wire.OptionDetails != 0
-	if r.Code == locks.NotGranted && r.Holder != nil && wantsDetails {
-		frame.Detail = []byte(r.Holder.Owner)
+	if r.Code == locks.NotGranted && wantsDetails {
+		frame.Resource, frame.DisabledFor = []byte(r.Resource), []byte(r.Detail)
+		if r.Holder != nil {
+			frame.Detail = []byte(r.Holder.Owner)
+		}
 	}
 	return frame, ok
 }
