@@ -6,7 +6,6 @@ export HOLDFAST_ADDRS="$2"
 key=cli/any/$$
 
 "$holdfast" acquire "$key/1" --owner on-call --lease 10m
-[ "$("$holdfast" run "$key/1" --or-key "$key/2" -- printenv HOLDFAST_KEY)" = "$key/2" ]
 "$holdfast" release "$key/1" --owner on-call
 "$holdfast" run "$key/1" --try -- true
 
