@@ -153,7 +153,7 @@ func (t *Table) servePool(now Time, eid uint32, freedAt Time, fx *Effects) bool 
 		p.offeredTurn = r.turn
 	}
 	p.offeredTurn = p.lastTurn
-	for len(p.suspects) > 0 {
+	for len(p.suspects) > 0 && k.queueHead != 0 {
 		if isInterrupted() {
 			return true
 		}
@@ -164,6 +164,7 @@ func (t *Table) servePool(now Time, eid uint32, freedAt Time, fx *Effects) bool 
 			t.failWaiter(now, id, NoSuchResource, p.describeNoMatch(p.suspects[0]), fx)
 		}
 	}
+	p.suspects = nil
 	t.dropIfEmpty(eid)
 	return t.pools[k] != nil
 }

@@ -1,6 +1,7 @@
 package locks
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -116,7 +117,7 @@ func (t *Table) planChange(now Time, c *Command, p *pool, change *ListChange, re
 		case c.Op == OpDisable:
 			by := t.originOf(c)
 			next.Disabled, next.Reason = t.nextToken(now), string(c.Value)
-			next.Owner, next.Identity = by.Owner, by.Identity
+			next.Owner, next.Identity = cmp.Or(by.Owner, by.Remote), by.Identity
 			next.DisabledAt = clockStart + int64(t.wallClock(now))/int64(time.Millisecond/clockTick)
 		case r.Disabled == 0 || (c.Token != 0 && c.Token != r.Disabled):
 			return

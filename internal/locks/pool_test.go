@@ -70,6 +70,20 @@ func TestRemoveFailsACrowdInStepsEvenAcrossAFailover(t *testing.T) {
 	}
 }
 
+// Otherwise a step-down would leave an empty pool, which refuses the next active node's locks.
+func TestPoolEndsInTheStepOfItsLastWaiter(t *testing.T) {
+	for waiters := range 2 * testStep {
+		c := newSteppedCrowd()
+		c.onPool(OpAddResources, "gone")
+		c.onPool(OpDisable, "gone")
+		for range waiters {
+			c.onPool(OpAcquire, "*")
+		}
+		c.step(t, func() { c.onPool(OpRemoveResources, "gone") })
+		c.drain(t, 0)
+	}
+}
+
 func TestPoolLimitsRefuseAWholeAdd(t *testing.T) {
 	cfg := DefaultConfig()
 	c := newCrowd(cfg)

@@ -23,7 +23,7 @@ type ResourceView struct {
 	Reason string // empty unless it is disabled or removed
 
 	// The rest is zero unless it is disabled.
-	DisabledBy, DisabledIdentity string // an owner label, and the name of an auth token
+	DisabledBy, DisabledIdentity string // an owner label or else an address, and the name of an auth token
 	DisabledAt                   time.Time
 }
 

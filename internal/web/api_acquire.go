@@ -269,19 +269,27 @@ func (a *attempt) buildResponse(r *http.Request, outcome waitOutcome) *reply.Res
 		return halfClosedResponse()
 	case outcome == waitDecided:
 		return reply.OK(&reply.Result{Status: "granted", Key: key, Token: result.Token, Lease: result.Lease, Slot: result.Slot, MoreSlots: result.MoreSlots,
-			Ticket: a.ticket, Waited: result.Waited},
-			strconv.FormatUint(uint64(result.Token), 10))
+			Ticket: a.ticket, Waited: result.Waited, Resource: result.Resource}, grantText(result))
 	case outcome == waitShutdown:
 		return reply.Stopping()
 	}
 	return &reply.Response{Status: http.StatusAccepted, Body: queuedBody{"queued", key, reply.Ticket(a.ticket), a.position, reply.Seconds(s.reattachGrace)}}
 }
 
+// grantText returns the fencing token and, on a second line, any resource.
+func grantText(grant *locks.Reply) string {
+	text := strconv.FormatUint(uint64(grant.Token), 10)
+	if grant.Resource != "" {
+		text += "\n" + grant.Resource
+	}
+	return text
+}
+
 // timeoutResponse builds the not_granted response. It names the server's limit if that ended the
 // wait before the client's own timeout.
 func (a *attempt) timeoutResponse(r *http.Request) *reply.Response {
 	limit := a.server.cfg.MaxWait
-	result := locks.Reply{Code: locks.NotGranted, Holder: a.result.Holder}
+	result := locks.Reply{Code: locks.NotGranted, Holder: a.result.Holder, Resource: a.result.Resource, Detail: a.result.Detail}
 	if time.Since(a.startedAt) < limit || (a.input.Wait != 0 && a.input.Wait <= limit) {
 		return a.server.errorResponse(r, a.input.Key, &result)
 	}

@@ -49,7 +49,7 @@ func (s *Server) removeWaiter(r *http.Request, in params.Lock) *reply.Response {
 func (s *Server) runOperatorCommand(r *http.Request, in params.Lock, op locks.Op, action, successStatus string) *reply.Response {
 	got, res := s.runForRequest(r, in.Key, in.Command(op))
 	if got.InDoubt { // at the next active node, the same request could be refused because it has taken effect
-		res = reply.Fail(reply.Unavailable, "the node stopped serving before it could confirm the change: the outcome is unknown")
+		res = outcomeUnknownResponse()
 	}
 	result := "moved"
 	if res == nil {
@@ -59,6 +59,10 @@ func (s *Server) runOperatorCommand(r *http.Request, in params.Lock, op locks.Op
 	}
 	s.audit(r, feed.Notice{Action: action, Key: in.Key, Token: in.Token, Why: in.Reason, Result: result})
 	return res
+}
+
+func outcomeUnknownResponse() *reply.Response {
+	return reply.Fail(reply.Unavailable, "the node stopped serving before it could confirm the change: the outcome is unknown")
 }
 
 type handoffInput struct{ to string }

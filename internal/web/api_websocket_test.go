@@ -17,6 +17,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"holdfast/internal/locks"
 	"holdfast/internal/node"
 	"holdfast/internal/node/feed"
 )
@@ -37,6 +38,7 @@ import (
 //	leave             tell the node to shut down and give up its role
 //	stop              the server closes its WebSockets
 //	note TYPE TEXT    add a notice to the event feed
+//	pool KEY NAME     add a resource to a pool
 //	look KEY          print a key's holders and waiters
 //
 // A step prints what each client has received since the previous one.
@@ -143,6 +145,8 @@ func (r *wsScriptRunner) runStep(lines []string) string {
 	case "note":
 		kind, _ := feed.TypeOf(name)
 		r.fixture.server.node.Note(feed.Notice{Type: kind, Text: text})
+	case "pool":
+		r.fixture.server.runCommand(nil, locks.Origin{Owner: "admin"}, locks.Command{Op: locks.OpAddResources, Key: []byte(name), Resources: []string{text}})
 	case "look":
 		return r.describeKey(rest)
 	default:

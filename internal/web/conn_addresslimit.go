@@ -98,11 +98,11 @@ func (s *Server) admitClient(c *trackedConn, client netip.Addr) node.Limit {
 	return reached
 }
 
-// isForExistingClaim reports whether r extends, releases or cancels. Connection limits spare such a
-// request if it is relayed: its client has a connection already, and it neither waits nor adds a claim.
+// isForExistingClaim reports whether r extends, releases, cancels or disables. Connection limits spare
+// such a request if it is relayed: its client has a connection already, and it neither waits nor adds a claim.
 // Otherwise the waiters at one address could keep a holder there from extending its lock.
 func isForExistingClaim(r *http.Request) bool {
-	return r.URL.Path == extendPath || r.URL.Path == releasePath || r.URL.Path == cancelPath
+	return r.URL.Path == extendPath || r.URL.Path == releasePath || r.URL.Path == cancelPath || r.URL.Path == disablePath
 }
 
 // mayBypassLimit reports whether r, on a connection in the peer reserve, claims to be a standby's

@@ -8,6 +8,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"holdfast/internal/auth"
+	"holdfast/internal/locks"
 	"holdfast/internal/web/params"
 	"holdfast/internal/web/reply"
 )
@@ -27,6 +28,7 @@ func (s *Server) newRouter() http.Handler {
 		r.Use(s.authenticate)
 		routeGet(r, "/v1/discovery", jsonHandler(params.None, s.discoveryView))
 		routeGet(r.With(s.requireActive), holdersPath, s.handleHolders)
+		r.With(s.requireActive).Post(disablePath, s.changeList(locks.OpDisable, params.Disable)) // either of two scopes may suffice
 		r.Group(func(r chi.Router) {
 			r.Use(s.requireScope(auth.Read))
 			routeGet(r.With(s.forwardToNamedNode), "/v1/node", jsonHandler(nodeSchema, s.nodeView))
@@ -39,6 +41,9 @@ func (s *Server) newRouter() http.Handler {
 			r.Post("/v1/admin/remove-member", jsonHandler(memberSchema, s.removeMember))
 			r.Post("/v1/admin/force-release", jsonHandler(params.ForceRelease, s.forceRelease))
 			r.Post("/v1/admin/remove-waiter", jsonHandler(params.RemoveWaiter, s.removeWaiter))
+			r.Post("/v1/pool/add", s.changeList(locks.OpAddResources, params.AddOrRemove))
+			r.Post("/v1/pool/remove", s.changeList(locks.OpRemoveResources, params.AddOrRemove))
+			r.Post("/v1/enable", s.changeList(locks.OpEnable, params.Enable))
 		})
 		r.Group(func(r chi.Router) {
 			r.Use(s.requireScope(auth.Lock), s.requireActive)

@@ -40,7 +40,7 @@ func (s *Server) handleHolders(w http.ResponseWriter, r *http.Request) {
 		buffer := s.newBuffer(w, r)
 		defer buffer.Close()
 		buffer.Set(len(answer.List) * listedHolderBytes)
-		reply.Send(w, r, reply.OK(reply.NewHolders(q.Key, &answer), fmt.Sprintf("%s: %d hold it", stateName(answer.Mode), answer.Total)))
+		reply.Send(w, r, reply.OK(reply.NewHolders(q.Key, &answer), fmt.Sprintf("%s: %d hold it", stateName(answer.Total > 0), answer.Total)))
 	}
 }
 

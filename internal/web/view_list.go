@@ -65,6 +65,8 @@ type listItemBody struct {
 	Connected  *bool          `json:"connected"`   // of that holder; null if unknown
 	Finished   bool           `json:"finished"`
 	ClientLost bool           `json:"client_lost,omitempty"`
+	Free       *uint16        `json:"free,omitempty"` // of a pool's resources
+	Disabled   *uint16        `json:"disabled,omitempty"`
 }
 
 func columnNames() []string {
@@ -130,7 +132,10 @@ func buildListQuery(in *listInput) (*order.Query, *reply.Response) {
 
 func newListItemBody(r *locks.Row, rows *node.Rows, showToken bool) listItemBody {
 	b := listItemBody{
-		Key: r.Key, State: stateName(r.Mode), Mode: reply.ModeName(r.Mode), Slots: r.Slots, Used: r.Used, Holders: r.Holders, Waiters: r.Waiters,
+		Key: r.Key, State: stateName(r.Holders > 0), Mode: reply.ModeName(r.Mode), Slots: r.Slots, Used: r.Used, Holders: r.Holders, Waiters: r.Waiters,
+	}
+	if r.Mode == locks.ModePool {
+		b.Free, b.Disabled = new(r.Slots-r.Used-r.Disabled), &r.Disabled
 	}
 	if r.Holders > 0 {
 		held, lease := reply.Seconds(max(rows.At.Sub(order.TruncateToMillis(r.HeldSince)), 0)), reply.Seconds(max(order.TruncateToMillis(r.LeaseEnds).Sub(rows.At), 0))

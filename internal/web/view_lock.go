@@ -3,6 +3,7 @@ package web
 import (
 	"fmt"
 	"net/http"
+	"time"
 
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
@@ -39,6 +40,17 @@ type lockBody struct {
 	HoldersTotal int          `json:"holders_total"`
 	Waiters      []waiterBody `json:"waiters"`
 	WaitersTotal int          `json:"waiters_total"`
+
+	Resources []resourceBody `json:"resources,omitempty"`
+}
+
+type resourceBody struct {
+	Name             string    `json:"name"`
+	State            string    `json:"state"`
+	Reason           string    `json:"reason"`
+	DisabledBy       string    `json:"disabled_by,omitempty"`
+	DisabledIdentity string    `json:"disabled_identity,omitempty"`
+	DisabledAt       time.Time `json:"disabled_at,omitzero"`
 }
 
 type holderBody struct {
@@ -55,6 +67,7 @@ type holderBody struct {
 	ExtendedAgo *reply.Seconds `json:"extended_ago"` // null: no extension seen
 	Connected   *bool          `json:"connected"`    // null: acquired over HTTP or at another node
 	Finished    bool           `json:"finished"`
+	Resource    string         `json:"resource,omitempty"`
 }
 
 type waiterBody struct {
@@ -68,6 +81,7 @@ type waiterBody struct {
 	Slots      uint16         `json:"slots"` // the waiter's own limit
 	Shared     bool           `json:"shared"`
 	Weight     uint16         `json:"weight"`
+	Resource   string         `json:"resource,omitempty"` // the pattern
 }
 
 func (s *Server) lockView(r *http.Request, in lockInput) *reply.Response {
@@ -82,10 +96,13 @@ func (s *Server) lockView(r *http.Request, in lockInput) *reply.Response {
 	now := s.node.Now()
 	isOperator, isStandby := callerOf(r).Has(auth.Operate), !s.activeNode().Here
 	body := lockBody{
-		Key: in.key, State: stateName(v.Mode), Mode: reply.ModeName(v.Mode), Slots: v.Slots, Used: v.Used,
+		Key: in.key, State: stateName(v.HoldersTotal > 0), Mode: reply.ModeName(v.Mode), Slots: v.Slots, Used: v.Used,
 		Holders: make([]holderBody, len(v.Holders)), HoldersTotal: v.HoldersTotal,
 		Waiters: make([]waiterBody, len(v.Waiters)), WaitersTotal: v.WaitersTotal,
 	}
+	body.Resources = mapSlice(v.Resources, func(r *locks.ResourceView) resourceBody {
+		return resourceBody{r.Name, r.State.String(), r.Reason, r.DisabledBy, r.DisabledIdentity, r.DisabledAt}
+	})
 	for i := range v.Holders {
 		body.Holders[i] = newHolderBody(&v.Holders[i], now, isOperator)
 	}
@@ -98,11 +115,11 @@ func (s *Server) lockView(r *http.Request, in lockInput) *reply.Response {
 	return s.confirmRead(r, in.local, epoch, reply.OK(body, fmt.Sprintf("%s: %d hold it, %d wait for it", body.State, v.HoldersTotal, v.WaitersTotal)))
 }
 
-func stateName(m locks.Mode) string {
-	if m == locks.ModeFree {
-		return "free"
+func stateName(hasHolder bool) string {
+	if hasHolder {
+		return "held"
 	}
-	return "held"
+	return "free"
 }
 
 // newHolderBody converts a holder for JSON. A fencing token is enough to release the lock, so it is
@@ -112,7 +129,7 @@ func newHolderBody(h *locks.HolderView, now locks.Time, showToken bool) holderBo
 		Owner: h.Origin.Owner, Remote: h.Origin.Remote, Lease: reply.Seconds(h.Lease),
 		HeldFor: reply.Seconds(now.Sub(h.Since)), Shared: h.Shared,
 		Value: reply.NullIfZero(h.Origin.Value), HeldSlots: reply.NewHeldSlots(h.Slot, h.MoreSlots), Slots: h.Slots,
-		Connected: connectedOrNull(h.Connection), Finished: h.Finished,
+		Connected: connectedOrNull(h.Connection), Finished: h.Finished, Resource: h.Origin.Resource,
 	}
 	if h.Extended != locks.Never {
 		b.ExtendedAgo = new(reply.Seconds(now.Sub(h.Extended)))
@@ -133,7 +150,7 @@ func connectedOrNull(c locks.Connection) *bool {
 func newWaiterBody(w *locks.WaiterView, now locks.Time, showTicket bool) waiterBody {
 	b := waiterBody{
 		Position: w.Position, Owner: w.Origin.Owner, Remote: w.Origin.Remote,
-		WaitingFor: reply.Seconds(now.Sub(w.Since)), Connected: w.Connected, Slots: w.Slots, Shared: w.Shared, Weight: w.Weight,
+		WaitingFor: reply.Seconds(now.Sub(w.Since)), Connected: w.Connected, Slots: w.Slots, Shared: w.Shared, Weight: w.Weight, Resource: w.Origin.Resource,
 	}
 	if w.Wait != 0 {
 		left := reply.Seconds(w.Wait)

@@ -59,12 +59,15 @@ type queuePositionBody struct {
 	Position   int           `json:"position"`
 	WaitingFor reply.Seconds `json:"waiting_for"`
 	Weight     uint16        `json:"weight"`
+	Resource   string        `json:"resource,omitempty"` // the pattern
 }
 
 type waitBody struct {
 	queuePositionBody
 	BlockedBy          []string `json:"blocked_by"`
 	BlockedByTruncated bool     `json:"blocked_by_truncated,omitempty"`
+
+	Disabled *reply.Disabled `json:"disabled,omitempty"` // if all matching resources are
 }
 
 type chainLinkBody struct {
@@ -91,7 +94,7 @@ func (s *Server) ownerView(r *http.Request, in waitGraphInput) *reply.Response {
 	now, isOperator := s.node.Now(), callerOf(r).Has(auth.Operate)
 	holder := func(c *locks.Claim) holderBody { return newHolderBody(new(c.Holder(now)), now, isOperator) }
 	queued := func(w *waitgraph.Wait) queuePositionBody {
-		return queuePositionBody{w.Key, w.Position, reply.Seconds(now.Sub(w.Since)), w.Weight}
+		return queuePositionBody{w.Key, w.Position, reply.Seconds(now.Sub(w.Since)), w.Weight, w.Pattern}
 	}
 	body := ownerBody{Name: in.name, HoldsTotal: o.HoldsTotal, WaitsTotal: o.WaitsTotal, ChainTruncated: o.ChainTruncated}
 	body.Holds = mapSlice(o.Holds, func(h *waitgraph.Hold) holdBody { return holdBody{h.Key, h.Waiters, holder(&h.Claim)} })
@@ -102,7 +105,11 @@ func (s *Server) ownerView(r *http.Request, in waitGraphInput) *reply.Response {
 		if budget < 0 && len(blockers) > 1 {
 			blockers, truncated = []string{blockers[0]}, true
 		}
-		return waitBody{queued(w), blockers, truncated}
+		b := waitBody{queuePositionBody: queued(w), BlockedBy: blockers, BlockedByTruncated: truncated}
+		if w.Disabled != nil {
+			b.Disabled = &reply.Disabled{Resource: w.Disabled.Name, Reason: w.Disabled.Reason}
+		}
+		return b
 	})
 	body.Chain = mapSlice(o.Chain, func(l *waitgraph.Link) chainLinkBody {
 		b := chainLinkBody{

@@ -28,9 +28,10 @@ var (
 	lagEventsDesc       = newDesc("replication_lag_events", "Events that the peer is behind this node, within one epoch.", "peer")
 	divergenceDesc      = newDesc("replication_misfits_total", "Replicated events that revealed a state divergence, which a snapshot repairs.")
 	roleChangesDesc     = newDesc("role_changes_total", "Changes of this node's role.", "to", "reason")
-	keysDesc            = newDesc("keys", "Keys with a holder or a waiter.")
+	keysDesc            = newDesc("keys", "Keys with a holder, a waiter or a resource.")
 	heldDesc            = newDesc("held", "Grants that are held.")
 	waitersDesc         = newDesc("waiters", "Queued acquires.")
+	resourcesDesc       = newDesc("resources", "Resources of all pools.", "state")
 	connectionsDesc     = newDesc("connections", "Connected clients; for HTTP, requests in flight.", "transport")
 	requestsDesc        = newDesc("requests_total", "Requests that the lock table has answered.", "transport", "op", "status")
 	requestDurationDesc = newDesc("request_duration_seconds", "Time until a request was answered or queued.", "transport", "op")
@@ -143,6 +144,9 @@ func (e emitter) emitState(f *node.Metrics) {
 	e.gauge(keysDesc, float64(f.Stats.Keys))
 	e.gauge(heldDesc, float64(f.Stats.Held))
 	e.gauge(waitersDesc, float64(f.Stats.Waiters))
+	for state, count := range f.Stats.Resources {
+		e.gauge(resourcesDesc, float64(count), locks.ResourceState(state).String())
+	}
 	e.gauge(tokenAheadDesc, f.TokenAhead.Seconds())
 }
 

@@ -39,6 +39,10 @@ type labResource struct {
 	blockedSince         time.Duration // since when it may not be granted; never if it may
 	heldUntil            time.Duration
 	lastToken            locks.Token
+
+	// hasUnansweredTry means that a crashed node may bring a second copy of the last change to a merge, where
+	// it would beat a later enable or remove. So the operator makes none.
+	hasUnansweredTry bool
 }
 
 const never = time.Duration(locks.Never)
@@ -81,7 +85,7 @@ func (s labSink) Push(r *locks.Reply) { s(r) }
 func (l *lab) send(cmd locks.Command, done func(r *locks.Reply)) {
 	cmd.Key = []byte(poolKey)
 	p, isOver := l.target, false
-	bootID := p.bootID
+	bootID, wasUp := p.bootID, p.up
 	finish := func(r locks.Reply) {
 		if isOver {
 			return
@@ -93,13 +97,16 @@ func (l *lab) send(cmd locks.Command, done func(r *locks.Reply)) {
 			done(&r)
 			return
 		}
+		if mayReturn := r.InDoubt && l.world.mode == l.world.checker; mayReturn && (cmd.Op == locks.OpAddResources || cmd.Op == locks.OpDisable) {
+			l.resources[cmd.Resources[0]].hasUnansweredTry = true
+		}
 		l.target = l.world.nodes[l.rand.IntN(len(l.world.nodes))]
 		l.send(cmd, done)
 	}
 	var watch func()
 	watch = func() {
 		if !p.isRunning(bootID) {
-			finish(locks.Reply{Code: locks.Moved})
+			finish(locks.Reply{Code: locks.Moved, InDoubt: wasUp})
 		} else if !isOver {
 			l.world.after(100*time.Millisecond, watch)
 		}
@@ -109,6 +116,9 @@ func (l *lab) send(cmd locks.Command, done func(r *locks.Reply)) {
 	p.runRequest(func() {
 		var closeSession func()
 		session := p.node.Open(locks.Origin{Owner: "lab"}, labSink(func(r *locks.Reply) {
+			if c := l.world.checker; c.repliesNeedCopy && r.Code != locks.Moved {
+				c.markSingleCopy(p)
+			}
 			if reply := *r; r.Op != 0 && r.Code != locks.Queued {
 				l.world.after(10*time.Millisecond, func() {
 					finish(reply)
@@ -158,6 +168,9 @@ func (l *lab) changeList() {
 	r := l.resources[name]
 	cmd := locks.Command{Op: locks.OpDisable, Resource: []byte(name), Resources: []string{name}, Value: []byte("broken")}
 	switch {
+	case r.hasUnansweredTry:
+		l.later(l.changeList)
+		return
 	case !r.isListed:
 		cmd.Op, r.blockedSince = locks.OpAddResources, never
 	case l.rand.IntN(6) == 0:

@@ -18,7 +18,9 @@ type Lock struct {
 	AtLeast, Final bool
 	Resize         bool
 	Slots, Weight  uint16
-	Owner, Value   string
+	Owner, Value   string // Value is also the reason of a disable
+	Resource       string
+	Resources      []string
 
 	HasToken         bool           // ReleaseByTokenOrTicket only: Token was given, even if it is 0
 	Poll             *time.Duration // HTTP only
@@ -74,6 +76,7 @@ func Acquire(more ...Param[Lock]) Schema[Lock] {
 		optionalTicketParam,
 		Optional("owner", func(in *Lock) *string { return &in.Owner }, Label),
 		Optional("value", func(in *Lock) *string { return &in.Value }, GrantValue),
+		Optional("resource", func(in *Lock) *string { return &in.Resource }, parsePattern),
 	}, more...)
 }
 
@@ -94,6 +97,7 @@ func (in *Lock) Command(op locks.Op) locks.Command {
 	return locks.Command{
 		Op: op, Key: []byte(in.Key), Token: in.Token, Ticket: in.Ticket, Lease: in.Lease, Wait: in.Wait, Slots: in.Slots,
 		Weight: in.Weight, AtLeast: op == locks.OpExtend && (in.AtLeast || !in.Final), Final: in.Final, Resize: in.Resize, Value: []byte(in.Value),
+		Resource: []byte(in.Resource), Resources: in.Resources,
 		Flags: flagIf(in.Try, locks.Try) | flagIf(in.Shared, locks.Shared) | flagIf(in.Bound, locks.Bound) |
 			flagIf(in.Contended, locks.Contended) | flagIf(op == locks.OpAcquire && !in.Ticket.IsZero(), locks.Retry),
 	}

@@ -19,6 +19,8 @@ import (
 const (
 	// MaxBytes limits the size of a request body or a WebSocket message.
 	MaxBytes = 64 << 10
+	// maxListBytes replaces MaxBytes for a list of resources. It fits the longest, even with escapes.
+	maxListBytes = 1 << 20
 	// BodyTimeout is how long a client may take to send a request body.
 	BodyTimeout = 10 * time.Second
 )
@@ -93,21 +95,25 @@ func readBody(body *bytes.Buffer, w http.ResponseWriter, r *http.Request) *reply
 	if enc := r.Header.Get("Content-Encoding"); enc != "" {
 		return reply.Fail(reply.UnsupportedType, fmt.Sprintf("unsupported Content-Encoding %q: send the body uncompressed", enc))
 	}
+	limit := int64(MaxBytes)
+	if strings.HasPrefix(r.URL.Path, "/v1/pool/") {
+		limit = maxListBytes
+	}
 	var err error
 	switch {
-	case r.ContentLength > MaxBytes:
-		err = &http.MaxBytesError{Limit: MaxBytes}
+	case r.ContentLength > limit:
+		err = &http.MaxBytesError{Limit: limit}
 	case r.ContentLength > 0: // net/http reads no more than that
 		_, err = body.ReadFrom(r.Body)
 	case r.ContentLength < 0:
-		_, err = body.ReadFrom(http.MaxBytesReader(w, r.Body, MaxBytes))
+		_, err = body.ReadFrom(http.MaxBytesReader(w, r.Body, limit))
 	}
 	if err == nil {
 		return nil
 	}
 	w.Header().Set("Connection", "close") // the rest of the body is unread, so the connection cannot be reused
 	if errors.As(err, new(*http.MaxBytesError)) {
-		return reply.Fail(reply.TooLarge, fmt.Sprintf("the body is larger than %d bytes", MaxBytes))
+		return reply.Fail(reply.TooLarge, fmt.Sprintf("the body is larger than %d bytes", limit))
 	}
 	return reply.Fail(reply.BadRequest, "the body is incomplete, or took longer than "+BodyTimeout.String())
 }

@@ -28,6 +28,9 @@ const (
 	NoSuchTicket     = "no-such-ticket"
 	AlreadyGranted   = "already-granted"
 	HolderChanged    = "holder-changed"
+	NoSuchResource   = "no-such-resource"
+	NotAPool         = "not-a-pool"
+	IsAPool          = "is-a-pool"
 )
 
 // Kind holds a problem code's HTTP status and the text of its page under /problems/.
@@ -60,7 +63,7 @@ var Kinds = map[string]Kind{
 		"This path needs a WebSocket handshake of version 13.",
 		"Connect with a WebSocket client. A proxy must pass on the Connection and Upgrade headers."},
 	TooLarge: {http.StatusRequestEntityTooLarge, "Body too large",
-		"A request body is limited to 65,536 bytes.",
+		"A request body is limited to 65,536 bytes, or 1 MiB for a list of resources.",
 		"No valid request comes near that size."},
 	UnsupportedType: {http.StatusUnsupportedMediaType, "Unsupported media type",
 		"The format, character set or compression of the body is not supported.",
@@ -110,4 +113,13 @@ var Kinds = map[string]Kind{
 	HolderChanged: {http.StatusConflict, "Holder changed",
 		"The token to force-release no longer holds the key.",
 		"Inspect the key again before you decide."},
+	NoSuchResource: {http.StatusNotFound, "No such resource",
+		"The name or pattern matches no resource in the pool's list. Nothing was changed. A wait also ends like this if all its matches are removed.",
+		"The detail has some of the names, and /v1/lock has all."},
+	NotAPool: {http.StatusConflict, "Not a pool",
+		"The key has no resources, or is in use as a lock. Nothing was changed.",
+		"Check the key. /v1/pool/add makes a pool of a key that nobody holds or waits for."},
+	IsAPool: {http.StatusConflict, "The key is a pool",
+		"An acquire of a pool must say which resource it wants.",
+		"Send resource with a name, a prefix followed by *, or * alone."},
 }

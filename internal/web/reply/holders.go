@@ -31,6 +31,8 @@ type holder struct {
 type HolderName struct {
 	Owner string  `json:"owner"`
 	Value *string `json:"value"` // null if there is none
+
+	Resource string `json:"resource,omitempty"`
 }
 
 // NewHolders converts the answer to a query for JSON.
@@ -40,7 +42,7 @@ func NewHolders(key string, answer *node.Holders) Holders {
 		Total: answer.Total, Cursor: fmt.Sprintf("%016x", answer.Cursor),
 	}
 	for i, h := range answer.List {
-		body.Holders[i] = holder{HolderName{h.Owner, NullIfZero(h.Value)}, NewHeldSlots(h.Slot, h.MoreSlots), NullIfZero(h.Token), Seconds(h.Lease)}
+		body.Holders[i] = holder{HolderName{h.Owner, NullIfZero(h.Value), h.Resource}, NewHeldSlots(h.Slot, h.MoreSlots), NullIfZero(h.Token), Seconds(h.Lease)}
 	}
 	return body
 }

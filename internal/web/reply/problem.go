@@ -25,12 +25,19 @@ type Extensions struct {
 	Reason   string      `json:"reason,omitempty"`   // for not-granted: held, timeout or cancelled
 	Replaced bool        `json:"replaced,omitempty"` // for cancelled: another request used the ticket, which is still queued
 	Holder   *HolderName `json:"holder,omitempty"`   // for not-granted: a holder, if the caller may read the key
+	Disabled *Disabled   `json:"disabled,omitempty"` // instead of a holder, if all matching resources are disabled
 	Token    locks.Token `json:"token,omitempty"`    // for already-granted: the grant's fencing token
 	Slots    uint16      `json:"slots,omitempty"`    // for mode-mismatch: the key's current slots
 	Limit    string      `json:"limit,omitempty"`    // for limit: the name of the limit
 	Setting  string      `json:"setting,omitempty"`  // the setting that would change the result
 	Role     string      `json:"role,omitempty"`     // for health checks
 	Checks   []Check     `json:"checks,omitempty"`   // for verbose health checks
+}
+
+// Disabled names a disabled resource of a pool.
+type Disabled struct {
+	Resource string `json:"resource"`
+	Reason   string `json:"reason"`
 }
 
 // Check is the result of one health check.

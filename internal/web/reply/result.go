@@ -21,8 +21,14 @@ type Result struct {
 	Ticket    locks.Ticket  // grants only; omitted if zero
 	Slot      locks.Slot    // grants only; omitted if there is none
 	MoreSlots locks.MoreSlots
+	Resource  string         // grants only; omitted if empty
 	Waited    time.Duration  // grants only
 	Grace     *time.Duration // the reattach grace period, in WebSocket grants; omitted if nil
+}
+
+// ListStatus has the Status of each change of a pool's list.
+var ListStatus = map[locks.Op]string{
+	locks.OpAddResources: "added", locks.OpRemoveResources: "removed", locks.OpDisable: "disabled", locks.OpEnable: "enabled",
 }
 
 // Append appends r as a JSON object.
@@ -48,6 +54,9 @@ func (r *Result) Append(b []byte) []byte {
 				b = append(strconv.AppendInt(b, int64(n), 10), ',')
 			}
 			b[len(b)-1] = ']'
+		}
+		if r.Resource != "" {
+			b = appendJSONString(append(b, `,"resource":`...), r.Resource)
 		}
 		if !r.Ticket.IsZero() {
 			b = append(hex.AppendEncode(append(b, `,"ticket":"`...), r.Ticket[:]), '"')

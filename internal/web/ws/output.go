@@ -40,7 +40,7 @@ type outputQueue struct {
 
 // adjustTotals adds a message to the totals (sign 1) or subtracts it (sign -1).
 func (o *outputQueue) adjustTotals(i *outMessage, sign int) {
-	size := sign * (len(i.text) + len(i.result.Key) + len(i.result.MoreSlots) + messageOverhead)
+	size := sign * (len(i.text) + len(i.result.Key) + len(i.result.MoreSlots) + len(i.result.Detail) + messageOverhead)
 	o.totalBytes += size
 	if i.deferred {
 		o.deferredCount += sign

@@ -19,8 +19,10 @@ var opHandlers = map[string]struct {
 	run     func(c *socket, m message) *reply.Response
 }{
 	"acquire": {true, (*socket).handleAcquire},
-	"release": {true, func(c *socket, m message) *reply.Response { return c.handleTokenOp(m, params.Release, locks.OpRelease) }},
-	"extend":  {true, func(c *socket, m message) *reply.Response { return c.handleTokenOp(m, params.Extend, locks.OpExtend) }},
+	"release": {true, func(c *socket, m message) *reply.Response { return c.handleCommand(m, params.Release, locks.OpRelease) }},
+	"extend":  {true, func(c *socket, m message) *reply.Response { return c.handleCommand(m, params.Extend, locks.OpExtend) }},
+	"disable": {true, func(c *socket, m message) *reply.Response { return c.handleCommand(m, params.Disable, locks.OpDisable) }},
+	"enable":  {true, func(c *socket, m message) *reply.Response { return c.handleCommand(m, params.Enable, locks.OpEnable) }},
 	"cancel":  {true, (*socket).handleCancel},
 	"holders": {true, (*socket).handleHolders},
 	"ping":    {true, (*socket).handlePing},
@@ -128,7 +130,7 @@ func (c *socket) registerAcquire(id uint64, key string, pending pendingAcquire) 
 	return nil
 }
 
-func (c *socket) handleTokenOp(m message, schema params.Schema[params.Lock], op locks.Op) *reply.Response {
+func (c *socket) handleCommand(m message, schema params.Schema[params.Lock], op locks.Op) *reply.Response {
 	in, errResp := schema.Decode(m.fields)
 	if errResp == nil {
 		c.addToBatch(m.id, in.Command(op))

@@ -133,24 +133,25 @@ type gapPush struct {
 }
 
 type eventPush struct {
-	Push    string      `json:"push"`
-	Seq     uint64      `json:"seq"`
-	Type    string      `json:"type"`
-	At      *time.Time  `json:"at,omitempty"`
-	Prefix  *string     `json:"prefix,omitempty"` // for type "skipped": the watch's prefix
-	Key     string      `json:"key,omitempty"`
-	Token   locks.Token `json:"token,omitempty"`
-	Owner   string      `json:"owner,omitempty"`
-	Weight  uint16      `json:"weight,omitempty"`
-	Node    string      `json:"node,omitempty"`
-	Role    string      `json:"role,omitempty"`
-	Text    string      `json:"text,omitempty"`
-	Action  string      `json:"action,omitempty"`
-	Who     string      `json:"who,omitempty"`
-	From    string      `json:"from,omitempty"`
-	Why     string      `json:"why,omitempty"`
-	Result  string      `json:"result,omitempty"`
-	Skipped uint64      `json:"skipped,omitempty"`
+	Push     string      `json:"push"`
+	Seq      uint64      `json:"seq"`
+	Type     string      `json:"type"`
+	At       *time.Time  `json:"at,omitempty"`
+	Prefix   *string     `json:"prefix,omitempty"` // for type "skipped": the watch's prefix
+	Key      string      `json:"key,omitempty"`
+	Resource string      `json:"resource,omitempty"`
+	Token    locks.Token `json:"token,omitempty"`
+	Owner    string      `json:"owner,omitempty"`
+	Weight   uint16      `json:"weight,omitempty"`
+	Node     string      `json:"node,omitempty"`
+	Role     string      `json:"role,omitempty"`
+	Text     string      `json:"text,omitempty"`
+	Action   string      `json:"action,omitempty"`
+	Who      string      `json:"who,omitempty"`
+	From     string      `json:"from,omitempty"`
+	Why      string      `json:"why,omitempty"`
+	Result   string      `json:"result,omitempty"`
+	Skipped  uint64      `json:"skipped,omitempty"`
 }
 
 // sendBatch writes a batch of events, encoding each only after the previous one is written. It
@@ -177,7 +178,7 @@ func newEventPush(n *feed.Notice, isOperator bool) eventPush {
 	e := eventPush{
 		Push: "event", Seq: n.Seq, Type: n.Type.String(), At: &at, Key: n.Key, Token: n.Token, Owner: n.Owner,
 		Node: n.Node, Text: n.Text, Action: n.Action, Who: n.Who, From: n.From, Why: n.Why, Result: n.Result,
-		Skipped: n.Skipped, Weight: n.Weight,
+		Skipped: n.Skipped, Weight: n.Weight, Resource: n.Resource,
 	}
 	if n.Type == feed.Role {
 		e.Role = n.Role
