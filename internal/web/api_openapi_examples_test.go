@@ -14,6 +14,7 @@ import (
 
 	"github.com/getkin/kin-openapi/openapi3"
 
+	"holdfast/internal/locks"
 	"holdfast/internal/web/reply"
 )
 
@@ -84,7 +85,11 @@ func checkQueryIsNotPrefilled(t *testing.T, op *openapi3.Operation) {
 // if that is empty. If they have a fencing token or a ticket, they must then succeed with a real one.
 func checkExample(t *testing.T, path, mediaType string, fields map[string]any, refusal string) {
 	t.Helper()
-	h := openAPIContract.Handler(t, newServer(t, Config{}, nil).Handler())
+	s := newServer(t, Config{}, nil)
+	if path != "/v1/pool/add" { // as its example does
+		s.runCommand(nil, locks.Origin{}, locks.Command{Op: locks.OpAddResources, Key: []byte("phones"), Resources: []string{"pixel-1", "pixel-2"}})
+	}
+	h := openAPIContract.Handler(t, s.Handler())
 	post := func(path string, fields map[string]any, wantStatus int) (response map[string]any) {
 		t.Helper()
 		rec := httptest.NewRecorder()

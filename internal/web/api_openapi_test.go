@@ -90,6 +90,8 @@ func TestInputsAreDocumented(t *testing.T) {
 		"active": paramNamesOf(healthSchema), "standby": paramNamesOf(healthSchema),
 		"removeMember": paramNamesOf(memberSchema), "handoff": paramNamesOf(handoffSchema), "cluster": paramNamesOf(clusterSchema), "webSocket": {}, "nativeTunnel": {},
 		"forceRelease": paramNamesOf(params.ForceRelease), "removeWaiter": paramNamesOf(params.RemoveWaiter),
+		"addResources": paramNamesOf(params.AddOrRemove), "removeResources": paramNamesOf(params.AddOrRemove),
+		"disable": paramNamesOf(params.Disable), "enable": paramNamesOf(params.Enable),
 		"node": paramNamesOf(nodeSchema), "discovery": {}, "metrics": {}, "version": {}, "openapi": {}, "problem": {},
 	}
 	for _, item := range openAPIContract.Document().Paths.Map() {
@@ -171,7 +173,7 @@ func TestHTTPDocsAreComplete(t *testing.T) {
 	page := string(text)
 	words := slices.Concat(acquireSchema.Names(), params.Release.Names(), params.Extend.Names(), params.Cancel.Names(),
 		historySchema.Names(), ownerSchema.Names(), nodeSchema.Names(), params.Holders.Names(),
-		lockSchema.Names(), listSchema.Names(), handoffSchema.Names(), params.ForceRelease.Names(), params.RemoveWaiter.Names(), healthSchema.Names(), columnNames(), slices.Collect(maps.Keys(reply.Kinds)))
+		lockSchema.Names(), listSchema.Names(), handoffSchema.Names(), params.ForceRelease.Names(), params.RemoveWaiter.Names(), params.AddOrRemove.Names(), params.Disable.Names(), healthSchema.Names(), columnNames(), slices.Collect(maps.Keys(reply.Kinds)))
 	for _, word := range words {
 		if !strings.Contains(page, "`"+word+"`") {
 			t.Errorf("%q is missing", word)

@@ -76,6 +76,11 @@ var routeDenials = map[string][]denialCase{
 	"POST /v1/admin/force-release": {{"key=k&token=TOKEN&reason=x", allCallers}},
 	"POST /v1/admin/remove-waiter": {{"key=k&ticket=TICKET&reason=x", allCallers}},
 
+	"POST /v1/pool/add":    {{`key=k&resources=["r"]`, allCallers}},
+	"POST /v1/pool/remove": {{`key=k&resources=["r"]`, allCallers}},
+	"POST /v1/enable":      {{"key=k&resource=r", allCallers}},
+	"POST /v1/disable":     {{"key=lab&resource=r&reason=x", allCallers}},
+
 	"POST /ui/login":    {{"token=SECRET", nonReaders}},
 	"GET /":             {{"", nonReaders}},
 	"GET /ui":           {{"", nonReaders}},
@@ -101,6 +106,8 @@ var socketDenials = map[string][]denialCase{
 	"extend":  {{`,"key":"k","token":TOKEN`, allCallers}},
 	"cancel":  {{`,"target":9`, unauthenticatedCallers}},
 	"holders": {{`,"key":"k"`, nonReadersOfKey}, {`,"key":"k","own":true`, unauthenticatedCallers + " tenant"}},
+	"disable": {{`,"key":"lab","resource":"r","reason":"x"`, allCallers}},
+	"enable":  {{`,"key":"lab","resource":"r"`, allCallers}},
 	"ping":    {{"", unauthenticatedCallers}},
 	"watch":   {{"", nonReaders}},
 	"unwatch": {{"", unauthenticatedCallers}},
@@ -108,7 +115,7 @@ var socketDenials = map[string][]denialCase{
 
 var nativeDenials = map[wire.Op]string{
 	wire.OpAcquire: allCallers, wire.OpRelease: allCallers, wire.OpExtend: allCallers, wire.OpCancel: unauthenticatedCallers, wire.OpPing: unauthenticatedCallers,
-	wire.OpHolders: nonReadersOfKey,
+	wire.OpHolders: nonReadersOfKey, wire.OpEnable: allCallers, wire.OpDisable: allCallers,
 }
 
 // Each caller tries each route and operation. A denial must produce exactly one counter increment,
@@ -303,6 +310,7 @@ func withDenialFixture(t *testing.T, test func(*denialFixture)) {
 		if b.token = grant.Token; grant.Code != locks.Granted {
 			t.Fatalf("the owner got %v", grant.Code)
 		}
+		b.active.server.runCommand(nil, locks.Origin{}, locks.Command{Op: locks.OpAddResources, Key: []byte("lab"), Resources: []string{"r"}})
 		test(b)
 	})
 }
@@ -400,6 +408,9 @@ func (b *denialFixture) nativeDenied(caller string, op wire.Op, then func()) boo
 	r := wire.Request{Op: op, ID: 1, Target: 9, Token: uint64(b.token), Ticket: wire.Ticket(ownerTicket)}
 	if op != wire.OpCancel && op != wire.OpPing {
 		r.Key = []byte("k")
+	}
+	if op == wire.OpDisable || op == wire.OpEnable {
+		r.Key, r.Resource, r.Value = []byte("lab"), []byte("r"), []byte("reason")
 	}
 	clientEnd.Write(wire.AppendRequest(wire.AppendRequest(nil, &wire.Request{Op: wire.OpHello, Version: wire.Version, Auth: []byte(secretOf(caller))}), &r))
 	var got bytes.Buffer

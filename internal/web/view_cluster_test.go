@@ -34,7 +34,7 @@ func TestClusterView(t *testing.T) {
 		return rec.Body.String()
 	}
 	const want = `{"active":{"name":"n0","addresses":{"native":"n0:7620","http":["http://n0:7621"]}},"take_back_off":true,` +
-		`"cluster_version":{"in_force":4,"latest":4,"held_back_by":[]},"trouble":null,"nodes":[` +
+		`"cluster_version":{"in_force":5,"latest":5,"held_back_by":[]},"trouble":null,"nodes":[` +
 		`{"rank":0,"name":"n0","self":false,"alive":true,"addresses":{"native":"n0:7620","http":["http://n0:7621"]},` +
 		`"epoch":8,"seq":7,"synced":true,"behind":0,"lag":0,"since":"2026-01-01T00:00:00Z","reason":"the only one alive","role":"active","refused":null},` +
 		`{"rank":1,"name":"n1","self":true,"alive":true,"addresses":{"native":"","http":[]},` +

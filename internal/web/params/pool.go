@@ -34,7 +34,11 @@ func DisableReason(v Value) (string, error) {
 // parsePattern accepts the pattern of an acquire. An empty one is none.
 func parsePattern(v Value) (string, error) { return parseChecked(v, wire.CheckPattern) }
 
+// parseResources accepts a JSON list of names, also as the text of a form or a query.
 func parseResources(v Value) ([]string, error) {
+	if v.kind == kindText {
+		v.kind = kindArray
+	}
 	names, err := Strings(v)
 	if err != nil || len(names) == 0 {
 		return nil, errors.New("must be a JSON list of one or more names")

@@ -333,16 +333,16 @@ func TestEveryCodeHasAResponse(t *testing.T) {
 		switch code {
 		case locks.Lost, locks.ContendedPush, locks.Moved, locks.Queued, locks.CancelDone: // pushes, and replies that Push encodes itself
 			continue
-		case locks.WaiterRemoved, locks.ForceDone, locks.HolderChanged: // HTTP only
+		case locks.WaiterRemoved, locks.ForceDone, locks.HolderChanged, locks.StillDisabled: // not on a WebSocket
 			continue
 		}
 		var got struct {
 			ID                   int
 			Status, Code, Detail string
 		}
-		text := c.appendMessage(nil, &outMessage{result: locks.Reply{Ref: 7, Code: code, Key: []byte("k"), Token: 8, Slots: 3}}, 0)
+		text := c.appendMessage(nil, &outMessage{result: locks.Reply{Ref: 7, Code: code, Key: []byte("k"), Token: 8, Slots: 3, Op: locks.OpEnable, Detail: "the table's text"}}, 0)
 		err := json.Unmarshal(text, &got)
-		known := strings.Contains(" granted not-granted released extended not-holder error ", " "+got.Status+" ")
+		known := strings.Contains(" granted not-granted released extended not-holder enabled error ", " "+got.Status+" ")
 		if err != nil || got.ID != 7 || !known || got.Status == "error" && (got.Code == "" || got.Code == reply.Internal || got.Detail == "") {
 			t.Errorf("%v: %s", code, text)
 		}
