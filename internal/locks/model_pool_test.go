@@ -56,7 +56,7 @@ func (m *model) noteFreed(k *modelKey, name string) {
 // resourceViews returns the listed resources and the removed ones that are still held.
 func (k *modelKey) resourceViews() (views []ResourceView) {
 	for name, r := range k.list {
-		v := ResourceView{Name: name, Reason: r.Reason, DisabledBy: r.Owner, DisabledIdentity: r.Identity}
+		v := ResourceView{Name: name, Reason: r.Reason, Disabling: r.Disabled, DisabledBy: r.Owner, DisabledIdentity: r.Identity}
 		if r.Disabled != 0 {
 			v.State, v.DisabledAt = ResourceDisabled, time.UnixMilli(r.DisabledAt).UTC()
 		}

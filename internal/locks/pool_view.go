@@ -23,9 +23,13 @@ type ResourceView struct {
 	Reason string // empty unless it is disabled or removed
 
 	// The rest is zero unless it is disabled.
+	Disabling                    Token  // for OpEnable
 	DisabledBy, DisabledIdentity string // an owner label or else an address, and the name of an auth token
 	DisabledAt                   time.Time
 }
+
+// IsRemoved reports whether the resource is listed only until its holder is done.
+func (v ResourceView) IsRemoved() bool { return v.Reason != "" && v.Disabling == 0 }
 
 func (r *resource) state() ResourceState {
 	switch {
@@ -38,7 +42,7 @@ func (r *resource) state() ResourceState {
 }
 
 func (r *resource) view() ResourceView {
-	v := ResourceView{Name: r.Name, State: r.state(), Reason: r.Reason, DisabledBy: r.Owner, DisabledIdentity: r.Identity}
+	v := ResourceView{Name: r.Name, State: r.state(), Reason: r.Reason, Disabling: r.Disabled, DisabledBy: r.Owner, DisabledIdentity: r.Identity}
 	if r.Added == 0 {
 		v.Reason = "removed"
 	}

@@ -96,6 +96,8 @@ var routeDenials = map[string][]denialCase{
 	"POST /ui/theme":    {{"", nonReaders}},
 	"GET /ui/force":     {{"key=k", allCallers}},
 	"GET /ui/remove":    {{"key=k", allCallers}},
+	"GET /ui/resource":  {{"key=k", allCallers}},
+	"POST /ui/resource": {{"key=k", allCallers}},
 	"POST /ui/force":    {{"key=k", allCallers}},
 	"POST /ui/remove":   {{"key=k", allCallers}},
 }

@@ -20,6 +20,8 @@ type Wait struct {
 	Weight int  // the slots that it asks for; 0 means 1
 	Ahead  int  // waiters before it in the queue
 
+	Pattern string // what it asks of a pool
+
 	Readers  int // the key's shared holders
 	Capacity int // the key's slots
 	InUse    int // those of them that are taken
@@ -29,6 +31,8 @@ type Wait struct {
 // exclusive request that waits for an exclusive holder.
 func (w Wait) Need() string {
 	switch {
+	case w.Pattern != "":
+		return fmt.Sprintf("needs a resource that matches %q", w.Pattern)
 	case w.Capacity > 1:
 		return w.slotsNeeded()
 	case w.Shared:

@@ -20,7 +20,7 @@ var eventCategories = []eventCategory{
 	{"expired", "Expiries", []feed.Type{feed.Expired}},
 	{"timeout", "Timeouts", []feed.Type{feed.Timeout}},
 	{"deadlock", "Deadlocks", []feed.Type{feed.Deadlock}},
-	{"operator", "Operators", []feed.Type{feed.Operator, feed.Forced, feed.Removed}},
+	{"operator", "Operators", []feed.Type{feed.Operator, feed.Forced, feed.Removed, feed.Pool}},
 	{"auth", "Auth failures", []feed.Type{feed.Auth}},
 	{"limit", "Limits", []feed.Type{feed.Limit}},
 	{"grant", "Grants and releases", grantReleaseTypes},
@@ -72,6 +72,7 @@ var eventStyles = map[feed.Type]eventStyle{
 	feed.Deadlock:   {Alarm, "suspected deadlock"},
 	feed.Auth:       {Warning, "authentication failed"},
 	feed.Limit:      {Warning, "limit reached"},
+	feed.Pool:       {Warning, ""},
 	feed.Grant:      {Info, "granted"},
 	feed.Release:    {Info, "released"},
 }
@@ -88,12 +89,15 @@ func newEvent(n *feed.Notice) Event {
 		e.Text = "became " + n.Role + ": " + n.Text
 	case n.Weight > 1:
 		e.Text += " " + explain.Pluralize(int(n.Weight), "slot")
-	case n.Type == feed.Operator:
+	case n.Type == feed.Operator, n.Type == feed.Pool:
 		e.Text = n.Action
 	case m.text != "" && n.Text != "":
 		e.Text += ": " + n.Text
 	case n.Text != "":
 		e.Text = n.Text
+	}
+	if n.Resource != "" {
+		e.Text += ": " + n.Resource
 	}
 	if n.Node != "" {
 		e.Text = n.Node + ": " + e.Text

@@ -3,6 +3,8 @@ package ui
 import (
 	"net/http"
 	"net/url"
+
+	"holdfast/internal/locks"
 )
 
 // forcePage is the view model of the form that confirms a force release.
@@ -40,7 +42,7 @@ func (u *UI) serveForceForm(w http.ResponseWriter, r *http.Request) {
 // writeForceForm shows the form, or why it cannot be used. problem is empty unless it was submitted.
 func (u *UI) writeForceForm(w http.ResponseWriter, r *http.Request, action Action, typed, problem string) {
 	key := action.Key
-	v, _, _ := u.cfg.Node.View([]byte(key), maxClaimsSearched, 1)
+	v, _, _ := u.cfg.Node.View([]byte(key), maxClaimsSearched, maxClaimsSearched)
 	h := findHolder(&v, action)
 	if h == nil || !u.cfg.Active().Here {
 		u.writeNoAction(w, r, action, u.findFate(action))
@@ -53,7 +55,12 @@ func (u *UI) writeForceForm(w http.ResponseWriter, r *http.Request, action Actio
 		HeldFor: formatWholeSeconds(now.Sub(h.Since)), Lease: formatWholeSeconds(h.Lease), Reason: action.Reason, TypedKey: typed, Problem: problem,
 	}
 	p.Live = false
-	if len(v.Waiters) > 0 {
+	if v.Mode == locks.ModePool {
+		p.WaiterCount = 0
+		if next := nextForResource(&v, h.Origin.Resource); next != nil {
+			p.NextOwner, p.WaiterCount = next.Origin.Owner, v.WaitersTotal
+		}
+	} else if len(v.Waiters) > 0 {
 		p.NextOwner, p.NextNeed = v.Waiters[0].Origin.Owner, firstWaiterNeed(&v)
 	}
 	writePage(w, r, formStatus(problem), forceView(p))

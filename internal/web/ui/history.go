@@ -51,6 +51,7 @@ type historyRow struct {
 	Outcome            string
 	Abnormal           bool
 	Weight             int
+	Resource           string
 	SlotNumbers        []int
 }
 
@@ -134,7 +135,7 @@ func newHistoryRow(r *history.Record, isOperator bool) historyRow {
 	row := historyRow{
 		Key: r.Key, Owner: r.Owner, Remote: r.Remote, Ended: newDisplayTime(r.Ended), Granted: "–", Token: "–",
 		Waited: explain.RoughDuration(r.Waited), HeldFor: "–", Outcome: r.Outcome.String(), Abnormal: r.Outcome != locks.ByRelease, Weight: r.Weight,
-		SlotNumbers: r.SlotNumbers(), ID: rowID(isOperator, r.Key, r.Cursor.UnixNano()),
+		SlotNumbers: r.SlotNumbers(), Resource: r.Resource, ID: rowID(isOperator, r.Key, r.Cursor.UnixNano()),
 	}
 	if r.Token != 0 {
 		row.Granted = newDisplayTime(r.Granted()).Full

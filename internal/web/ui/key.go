@@ -19,11 +19,12 @@ type keyPage struct {
 	layout
 	Key         []textSegment
 	RawKey      string // the key verbatim, unlike Key
-	State       string // "held" or "free"
+	State       string // "held", "free" or "pool"
 	Mode        string
-	Activity    string   // whether the holders are still running; "" if unknown
-	Suspect     bool     // a holder seems to have gone
-	Slots       *slotMap // nil if the key has no slot numbers
+	Activity    string        // whether the holders are still running; "" if unknown
+	Suspect     bool          // a holder seems to have gone
+	Slots       *slotMap      // nil if the key has no slot numbers
+	Resources   []resourceRow // of a pool
 	Holders     []holderRow
 	HolderCount string
 	Waiters     []waiterRow
@@ -51,6 +52,7 @@ type holderRow struct {
 	LeaseLow     bool
 	Shared       bool
 	Value        string
+	Resource     string
 	SlotNumbers  []int
 	OwnLimit     string // its slot limit, if that is not the key's
 	Extended     string
@@ -68,6 +70,7 @@ type waiterRow struct {
 	Waited    string
 	TimeLeft  string
 	Weight    int
+	Pattern   string
 	Shared    bool
 	Connected bool
 	RemoveURL string // "" if the viewer cannot remove this waiter
@@ -99,7 +102,7 @@ func (u *UI) serveKey(w http.ResponseWriter, r *http.Request) {
 	}
 	p.Flash = viewer.confirmation(key, r.URL.Query())
 	p.History = viewer.findHistory(history.Query{Key: key, Limit: maxRecentRecords}, url.Values{"key": {key}})
-	if v.HoldersTotal+v.WaitersTotal+len(p.History.Rows) == 0 {
+	if v.HoldersTotal+v.WaitersTotal+len(v.Resources)+len(p.History.Rows) == 0 {
 		p.WiderSearch = newWiderSearch(key)
 	}
 	p.Timeline = newTimeline(append(currentRecords(&v, now, u.cfg.Node.WallTime(now), u.cfg.Node.HistoryTime), p.History.records...))
@@ -115,6 +118,9 @@ func newKeyPage(v *locks.KeyView, now locks.Time, isOperator, canAct bool) keyPa
 	}
 	if v.Mode == locks.ModeFree {
 		p.State = "free"
+	} else if v.Mode == locks.ModePool {
+		p.State, p.Mode = "pool", describePool(v)
+		p.Resources = newResourceRows(v, now, isOperator, canAct)
 	} else if v.Mode == locks.ModeSemaphore {
 		p.Mode = fmt.Sprintf("semaphore, %s of %s slots in use", explain.GroupDigits(v.Used), explain.GroupDigits(v.Slots))
 	}
@@ -159,7 +165,7 @@ func newHolderRow(key string, h *locks.HolderView, now locks.Time, isOperator, c
 		ID: rowID(isOperator, key, h.Token), Owner: h.Origin.Owner, Remote: orDefault(h.Origin.Remote, "–"), Transport: orDefault(h.Origin.Transport, "–"),
 		Identity: h.Origin.Identity, Token: "hidden", HeldFor: explain.RoughDuration(held), Lease: explain.RoughDuration(h.Lease),
 		LeasePercent: percent, LeaseLow: percent < explain.LowLeasePercent && !h.Finished, Shared: h.Shared, SlotNumbers: h.Slot.Numbers(h.MoreSlots),
-		Extended: "no extension seen", Connection: h.Connection, Finished: h.Finished, ClientLost: h.ClientLost(), Value: h.Origin.Value,
+		Extended: "no extension seen", Connection: h.Connection, Finished: h.Finished, ClientLost: h.ClientLost(), Value: h.Origin.Value, Resource: h.Origin.Resource,
 	}
 	if h.Extended != locks.Never {
 		row.Extended = "extended " + explain.RoughDuration(now.Sub(h.Extended)) + " ago"
@@ -186,7 +192,7 @@ func leasePercent(h *locks.HolderView, now locks.Time) int {
 func newWaiterRow(key string, w *locks.WaiterView, now locks.Time, isOperator, canAct bool) waiterRow {
 	row := waiterRow{
 		ID: rowID(isOperator, key, w.Ticket), Position: explain.GroupDigits(w.Position), Owner: w.Origin.Owner, Remote: orDefault(w.Origin.Remote, "–"),
-		Waited: explain.RoughDuration(now.Sub(w.Since)), TimeLeft: "no limit", Weight: int(w.Weight), Shared: w.Shared, Connected: w.Connected,
+		Waited: explain.RoughDuration(now.Sub(w.Since)), TimeLeft: "no limit", Weight: int(w.Weight), Pattern: w.Origin.Resource, Shared: w.Shared, Connected: w.Connected,
 	}
 	if w.Ticket.IsZero() {
 		row.ID = rowID(isOperator, key, w.Since, w.Origin.Owner, w.Origin.Remote)
@@ -203,6 +209,8 @@ func newWaiterRow(key string, w *locks.WaiterView, now locks.Time, isOperator, c
 // describeNextEvent returns a sentence on what will happen to the key if no client acts.
 func describeNextEvent(v *locks.KeyView) string {
 	switch {
+	case v.Mode == locks.ModePool:
+		return "A resource that becomes free goes to the oldest waiter that matches it."
 	case v.HoldersTotal == 0 && v.WaitersTotal == 0:
 		return "The next request for this key is granted immediately."
 	case v.HoldersTotal == 0:

@@ -61,6 +61,7 @@ type keyRow struct {
 	URL          string
 	Mode         string
 	Owner        string
+	Pool         string // its resources by state, if the key is a pool
 	MoreHolders  string // such as "+2", or "+2 (3 of 4 slots)" for a semaphore
 	Liveness     locks.Liveness
 	Value        string
@@ -284,6 +285,9 @@ func newKeyRow(r *locks.Row, at locks.Time, isOperator bool) keyRow {
 		}
 		left, held := max(r.LeaseEnds.Sub(at), 0), at.Sub(r.HeldSince)
 		row.HeldFor, row.Lease = explain.RoughDuration(held), explain.RoughDuration(left)
+	}
+	if r.Mode == locks.ModePool {
+		row.Pool = explain.Pool(int(r.Slots-r.Used-r.Disabled), int(r.Used), int(r.Disabled))
 	}
 	if r.Waiters > 0 {
 		row.OldestWait = explain.RoughDuration(at.Sub(r.OldestWait))

@@ -3,6 +3,7 @@ package ui
 import (
 	"net/http"
 	"net/url"
+	"slices"
 
 	"holdfast/internal/base/explain"
 	"holdfast/internal/locks"
@@ -21,6 +22,7 @@ type ownerPage struct {
 	Name       string
 	Summary    string
 	Chain      []chainRow
+	Disabled   []waitgraph.Wait // its waits for resources that are all disabled
 	Truncated  bool
 	Holds      []holdRow
 	HoldsTotal int
@@ -61,12 +63,13 @@ func (u *UI) serveOwner(w http.ResponseWriter, r *http.Request) {
 	for _, l := range o.Chain {
 		row := chainRow{Link: l, Waited: explain.RoughDuration(now.Sub(l.Since))}
 		row.ID = rowID(viewer.isOperator, l.Key, l.Owner, l.Since, l.Blocker.Token, l.Blocker.Origin.Owner)
-		row.Need = explain.Wait{Shared: l.Shared, Limit: l.Limit, Weight: int(l.Weight), Ahead: l.Position - 1, Readers: l.Readers, Capacity: l.Capacity, InUse: l.InUse}.Need()
+		row.Need = explain.Wait{Pattern: l.Pattern, Shared: l.Shared, Limit: l.Limit, Weight: int(l.Weight), Ahead: l.Position - 1, Readers: l.Readers, Capacity: l.Capacity, InUse: l.InUse}.Need()
 		if l.Blocker.Token != 0 {
 			row.Holder = new(holder(l.Key, l.Blocker))
 		}
 		p.Chain = append(p.Chain, row)
 	}
+	p.Disabled = slices.DeleteFunc(o.Waits, func(w waitgraph.Wait) bool { return w.Disabled == nil })
 	for _, h := range o.Holds[:min(len(o.Holds), maxHolderRows)] {
 		p.Holds = append(p.Holds, holdRow{h.Key, explain.GroupDigits(h.Waiters), holder(h.Key, &h.Claim)})
 	}

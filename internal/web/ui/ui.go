@@ -159,7 +159,9 @@ func New(cfg Config) *UI {
 }
 
 // IsAction reports whether path belongs to an operator action, which only the active node serves.
-func IsAction(path string) bool { return path == "/ui/force" || path == "/ui/remove" }
+func IsAction(path string) bool {
+	return path == "/ui/force" || path == "/ui/remove" || path == resourcePath
+}
 
 // canAct reports whether this node can serve or forward the actions of r's browser.
 func (u *UI) canAct(r *http.Request) bool {
@@ -191,6 +193,8 @@ func (u *UI) Routes(r chi.Router) {
 	}
 	get("/ui/force", u.serveForceForm)
 	get("/ui/remove", u.serveRemoveForm)
+	get(resourcePath, u.serveResourceForm)
+	r.Post(resourcePath, u.handleResource)
 	r.Post("/ui/force", u.handleForceRelease)
 	r.Post("/ui/remove", u.handleRemoveWaiter)
 }

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
@@ -21,6 +22,7 @@ type fixture struct {
 	cluster                *cluster
 	conn                   *harness.Conn // of the holder and the waiter
 	held, free             string
+	pool                   string // "" unless addPool has run
 	owner, value           string
 	token                  uint64
 	heldTicket, waitTicket wire.Ticket
@@ -54,7 +56,21 @@ func (c *cluster) fixtureFor(t *testing.T, op operation) *fixture {
 	if op.op == 0 {
 		return c.shared
 	}
-	return c.newFixture(t)
+	f := c.newFixture(t)
+	if strings.Contains(op.request, "$POOL") {
+		f.addPool(t)
+	}
+	return f
+}
+
+// addPool adds a pool with the resources "on" and "off", of which the second is disabled.
+func (f *fixture) addPool(t *testing.T) {
+	f.pool = f.free + "pool"
+	for _, request := range []string{`POST /v1/pool/add?key=$POOL&resources=["on","off"]`, "POST /v1/disable?key=$POOL&resource=off&reason=r"} {
+		if response := f.cluster.do(t, f.cluster.active, f.fill(request), tokenHeader(operator)); response.status != 200 {
+			t.Fatalf("%s: %v", request, response)
+		}
+	}
 }
 
 // stateFor is state, but spares the requests for the shared fixture, which is compared only once.
@@ -71,15 +87,15 @@ func (f *fixture) fill(text string) string {
 		"$HELD", f.held, "$FREE", f.free, "$RHELD", f.held[len(redisPrefix):], "$RFREE", f.free[len(redisPrefix):],
 		"$OWNER", f.owner, "$VALUE", f.value, "$TOKEN", fmt.Sprint(f.token), "$WAITID", fmt.Sprint(f.waitID),
 		"$GRANTTICKET", hex.EncodeToString(f.heldTicket[:]), "$WAITTICKET", hex.EncodeToString(f.waitTicket[:]),
-		"$SOON", fmt.Sprint(time.Now().Unix()+300),
+		"$POOL", f.pool, "$SOON", fmt.Sprint(time.Now().Unix()+300),
 	).Replace(text)
 }
 
-// state describes the holders and waiters of both keys, without what changes as time passes.
+// state describes the holders and waiters of the held key, and the free key or the pool, without what changes as time passes.
 func (f *fixture) state(t *testing.T) string {
 	t.Helper()
 	var text strings.Builder
-	for _, key := range []string{f.held, f.free} {
+	for _, key := range []string{f.held, cmp.Or(f.pool, f.free)} {
 		var view struct {
 			Holders []struct {
 				Token       uint64
@@ -87,13 +103,14 @@ func (f *fixture) state(t *testing.T) string {
 				Lease       float64
 				ExtendedAgo *float64 `json:"extended_ago"`
 			}
-			Waiters []struct{ Ticket, Remote string }
+			Waiters   []struct{ Ticket, Remote string }
+			Resources []struct{ Name, State string }
 		}
 		response := f.cluster.do(t, f.cluster.active, "GET /v1/lock?key="+key, tokenHeader(operator))
 		if err := json.Unmarshal([]byte(response.body), &view); err != nil || response.status != 200 {
 			t.Fatalf("view %s: %v", key, response)
 		}
-		fmt.Fprintf(&text, "%s: waiters %v", key, view.Waiters)
+		fmt.Fprintf(&text, "%s: resources %v, waiters %v", key, view.Resources, view.Waiters)
 		for _, h := range view.Holders {
 			fmt.Fprintf(&text, ", held by %s with %d, extended %t, long lease %t", h.Remote, h.Token, h.ExtendedAgo != nil, h.Lease > 1800)
 		}

@@ -68,6 +68,8 @@ var nativeOperations = []operation{
 	{"R $HELD conditional", lockKey, "status N", keeps, locks.OpRelease}, // reaches only the grants of its own connection
 	{"E $HELD", useGrant, "status E", changes, locks.OpExtend},
 	{"E $HELD final", useGrant, "status E", changes, locks.OpExtend},
+	{"D $POOL on", operateKey, "status D", changes, locks.OpDisable},
+	{"U $POOL off", operateKey, "status T", keeps, locks.OpEnable},
 	{"C", signedIn, "status N", keeps, locks.OpCancel}, // reaches only the requests of its own connection
 	{"P", signedIn, "status P", keeps, 0},
 	{"Q $HELD", readKey, "status Q", keeps, 0},
@@ -77,6 +79,8 @@ var nativeOperations = []operation{
 
 // nativeFlags adjusts a frame for the last word of a native request.
 var nativeFlags = map[string]func(*wire.Request, *fixture){
+	"on":          func(r *wire.Request, _ *fixture) { r.Resource, r.Value = []byte("on"), []byte("r") },
+	"off":         func(r *wire.Request, _ *fixture) { r.Resource, r.Token = []byte("off"), 0 },
 	"try":         func(r *wire.Request, _ *fixture) { r.Flags = wire.FlagTry },
 	"retry":       func(r *wire.Request, f *fixture) { r.Flags, r.Ticket = wire.FlagRetry, f.heldTicket },
 	"conditional": func(r *wire.Request, _ *fixture) { r.Options = wire.OptionConditional },
@@ -92,6 +96,8 @@ var socketOperations = []operation{
 	{`acquire ,"lease":30,"key":"$HELD","ticket":"$GRANTTICKET","owner":"alice"`, useTicket, `"status":"granted"`, changes, locks.OpAcquire},
 	{`release ,"key":"$HELD","token":$TOKEN`, useGrant, `"status":"released"`, changes, locks.OpRelease},
 	{`extend ,"key":"$HELD","token":$TOKEN,"lease":300`, useGrant, `"status":"extended"`, changes, locks.OpExtend},
+	{`disable ,"key":"$POOL","resource":"on","reason":"r"`, operateKey, `"status":"disabled"`, changes, locks.OpDisable},
+	{`enable ,"key":"$POOL","resource":"off"`, operateKey, `"status":"enabled"`, changes, locks.OpEnable},
 	{`cancel ,"target":$WAITID`, signedIn, "is waiting on this connection", keeps, locks.OpCancel},
 	{`holders ,"key":"$HELD"`, readKey, `"value":"$VALUE"`, keeps, 0},
 	{`holders ,"key":"$HELD","own":true`, listOwn, `"status":"holders"`, keeps, 0},
@@ -143,6 +149,10 @@ var apiOperations = []operation{
 
 	{"POST /v1/admin/force-release?key=$HELD&token=$TOKEN&reason=r", operateKey, `"status":"released"`, changes, locks.OpForce},
 	{"POST /v1/admin/remove-waiter?key=$HELD&ticket=$WAITTICKET&reason=r", operateKey, `"status":"removed"`, changes, locks.OpRemoveWaiter},
+	{`POST /v1/pool/add?key=$POOL&resources=["new"]`, operateKey, `"durable":true`, changes, locks.OpAddResources},
+	{`POST /v1/pool/remove?key=$POOL&resources=["on"]`, operateKey, `"status":"removed"`, changes, locks.OpRemoveResources},
+	{"POST /v1/disable?key=$POOL&resource=on&reason=r", operateKey, `"status":"disabled"`, changes, locks.OpDisable},
+	{"POST /v1/enable?key=$POOL&resource=off", operateKey, `"status":"enabled"`, changes, locks.OpEnable},
 	// These two would change the cluster under the other rows, so they reach the node and fail there.
 	{"POST /v1/admin/handoff?to=n9", operateAll, `"n9" is not another node`, keeps, 0},
 	{"POST /v1/admin/remove-member?name=n9", operateAll, "not-removable", keeps, 0},
@@ -169,6 +179,8 @@ var dashboardOperations = []operation{
 
 	{"GET /ui/force?key=$HELD&token=$TOKEN", operateKey, "$OWNER", keeps, 0},
 	{"GET /ui/remove?key=$HELD&ticket=$WAITTICKET", operateKey, "$OWNER", keeps, 0},
+	{"GET /ui/resource?key=$POOL&resource=on", operateKey, "Disable resource", keeps, locks.OpDisable},
+	{"POST /ui/resource key=$POOL&resource=on&reason=r", operateKey, "303 /ui/lock", changes, locks.OpDisable},
 	{"POST /ui/force key=$HELD&typed=$HELD&token=$TOKEN&reason=r", operateKey, "done=forced", changes, locks.OpForce},
 	{"POST /ui/remove key=$HELD&ticket=$WAITTICKET&reason=r", operateKey, "done=removed", changes, locks.OpRemoveWaiter},
 }
