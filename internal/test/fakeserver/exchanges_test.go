@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -62,6 +63,11 @@ var (
 	repeat   = acquire(wire.Request{Ticket: wire.Ticket{1}, Flags: wire.FlagRetry, Attempt: 2})
 	withdraw = acquire(wire.Request{Ticket: wire.Ticket{1}, Flags: wire.FlagTry | wire.FlagRetry, Attempt: wire.AttemptLast, Options: wire.OptionUnused})
 	nothing  wire.Request
+
+	tryResource   = acquire(wire.Request{Flags: wire.FlagTry, Resource: []byte("a*")})
+	disable       = wire.Request{Op: wire.OpDisable, Resource: []byte("a1"), Value: []byte("broken")}
+	findDisabling = wire.Request{Op: wire.OpEnable, Resource: []byte("a1")}
+	enable        = wire.Request{Op: wire.OpEnable, Resource: []byte("a1"), Token: 2}
 )
 
 var exchanges = map[string][]step{
@@ -92,6 +98,11 @@ var exchanges = map[string][]step{
 	"withdrawn grant":    greeted(step{0, wait, "AA"}, step{1, withdraw, "AA"}),
 	"withdrawn too soon": greeted(step{1, withdraw, "AT"}, step{0, wait, "AC"}),
 	"shared":             greeted(step{0, shared, "AA"}, step{1, shared, "AA"}, step{1, try, "AT"}, step{0, holders, "QQ"}),
+	"no pool":            greeted(step{0, tryResource, "AX"}, step{0, disable, "DX"}),
+	"pool": greeted(
+		step{0, try, "AX"}, step{0, tryResource, "AA"}, step{1, tryResource, "AT"}, step{1, holders, "QQ"}, step{0, disable, "DD"}, step{0, release, "RR"},
+		step{0, tryResource, "AT"}, step{1, tryResource, "AT"}, step{1, findDisabling, "UT"}, step{1, enable, "UD"}, step{1, findDisabling, "UD"},
+	),
 	"semaphore": greeted(
 		step{0, acquire(wire.Request{Slots: 4}), "AA"}, step{1, acquire(wire.Request{Slots: 4, Flags: wire.FlagWeight, Weight: 2}), "AA"},
 		step{1, acquire(wire.Request{Slots: 5}), "AX"}, step{0, holders, "QQ"},
@@ -105,6 +116,8 @@ func TestExchangesMatchARealNode(t *testing.T) {
 	fake.Auth = authToken
 	fake.Features |= wire.FeatureLossless // as a single node in memory is
 	fakeAddr := fake.Start(t)
+	fake.Table.AddResources("pool", "a1")
+	addResource(t, node.HTTPAddr, "pool", "a1")
 	for name, steps := range exchanges {
 		t.Run(name, func(t *testing.T) {
 			want := newPlayer(t, "the real node", node.NativeAddr).play(name, steps)
@@ -115,6 +128,25 @@ func TestExchangesMatchARealNode(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func addResource(t *testing.T, httpAddr, key, name string) {
+	body := strings.NewReader(`{"key":"` + key + `","resources":["` + name + `"]}`)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+httpAddr+"/v1/pool/add", body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	request.Header.Set("Authorization", "Bearer "+authToken)
+	request.Header.Set("Content-Type", "application/json")
+	request.Close = true
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		t.Fatal(response.Status)
 	}
 }
 
@@ -135,7 +167,7 @@ func (p *player) play(key string, steps []step) (frames []string) {
 	for i, s := range steps {
 		c, r := p.conns[s.conn], s.send
 		r.Token = p.tokens[r.Token]
-		if slices.Contains([]wire.Op{wire.OpAcquire, wire.OpRelease, wire.OpExtend, wire.OpHolders}, r.Op) {
+		if slices.Contains([]wire.Op{wire.OpAcquire, wire.OpRelease, wire.OpExtend, wire.OpHolders, wire.OpDisable, wire.OpEnable}, r.Op) {
 			r.Key = []byte(key)
 		}
 		if !r.Ticket.IsZero() {

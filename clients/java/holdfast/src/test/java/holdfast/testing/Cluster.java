@@ -193,6 +193,13 @@ public final class Cluster implements AutoCloseable {
                 "--yes", "--http", LOOPBACK + ":" + nodes.get(active()).httpPort, "--", key));
     }
 
+    /** Adds a resource to a pool, as an operator does. */
+    public void addResource(String key, String name) {
+        if (request(active(), "/v1/pool/add", "{\"key\":\"%s\",\"resources\":[\"%s\"]}".formatted(key, name)) == null) {
+            throw new IllegalStateException("the node has not added " + name);
+        }
+    }
+
     /** Returns the active node's response to an HTTP GET, or null unless its status is 200. It does not work with TLS. */
     public String get(String path) {
         return get(active(), path);
@@ -277,6 +284,11 @@ public final class Cluster implements AutoCloseable {
     }
 
     private String get(int index, String path) {
+        return request(index, path, "");
+    }
+
+    /** Sends a POST with that body, or a GET if it is empty. */
+    private String request(int index, String path, String json) {
         Node node = nodes.get(index);
         if (!node.isRunning()) {
             return null;
@@ -288,6 +300,11 @@ public final class Cluster implements AutoCloseable {
             http.setRequestProperty("Connection", "close");
             if (!token().isEmpty()) {
                 http.setRequestProperty("Authorization", "Bearer " + token());
+            }
+            if (!json.isEmpty()) {
+                http.setDoOutput(true);
+                http.setRequestProperty("Content-Type", "application/json");
+                http.getOutputStream().write(json.getBytes(UTF_8));
             }
             try (InputStream body = http.getInputStream()) {
                 return http.getResponseCode() == HttpURLConnection.HTTP_OK ? new String(body.readAllBytes(), UTF_8) : null;
