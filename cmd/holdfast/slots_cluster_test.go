@@ -20,7 +20,7 @@ func TestClusterThatStartsWithANodeDownHasAllFeatures(t *testing.T) {
 	if o.code != exitOK || !strings.Contains(o.stdout, `"slot": 0`) {
 		t.Errorf("acquire: %+v", o)
 	}
-	if o := runCLI(t.Context(), nil, "status", addr); !strings.Contains(o.stdout, "cluster version 4\n") {
+	if o := runCLI(t.Context(), nil, "status", addr); !strings.Contains(o.stdout, "cluster version 5\n") {
 		t.Errorf("status: %+v", o)
 	}
 }

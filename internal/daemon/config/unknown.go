@@ -15,7 +15,7 @@ import (
 var (
 	// Kubernetes sets these for a Service named holdfast or holdfast-…. The pattern matches NAME=VALUE.
 	kubernetesVarPattern = regexp.MustCompile(`^HOLDFAST_(\w*_)?(SERVICE_(HOST|PORT)|PORT_\d+_|PORT=\w+://)`)
-	clientVarPattern     = regexp.MustCompile(`^HOLDFAST_(ADDRS|HTTP_ADDRS|PROXY|HEADERS(_FILE)?|TLS|TLS_SERVER_NAME|KEY|FENCING_TOKEN|SLOT|RUN_(KEYS|FENCES))$`)
+	clientVarPattern     = regexp.MustCompile(`^HOLDFAST_(ADDRS|HTTP_ADDRS|PROXY|HEADERS(_FILE)?|TLS|TLS_SERVER_NAME|KEY|FENCING_TOKEN|SLOT|RESOURCE|RUN_(KEYS|FENCES))$`)
 	addressVarPattern    = regexp.MustCompile(`^HOLDFAST_((.*_)?PORT(_.*)?|HOST|ADDR|ADDRESS|BIND|LISTEN)$`)
 )
 

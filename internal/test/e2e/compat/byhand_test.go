@@ -34,7 +34,7 @@ func TestHoldsByHandOnReleasedNodes(t *testing.T) {
 		job := start("run dev/2 --lease 10m -- printenv HOLDFAST_KEY")
 		awaitWaiters("dev/2", 1)
 		harness.Poll(t, "the holder's value in the message", func() bool { return strings.Contains(job.Log.Text(), `with the value "repair"`) })
-		expect(start("run dev/2 --wait 50ms -- true"), 75, "was granted within")
+		expect(start("run dev/2 --wait 50ms -- true"), 75, "was not granted within")
 		expect(start("release dev/2 --owner on-call"), 0, "")
 		expect(job, 0, "\ndev/2")
 		expect(start("acquire dev/2 --lease=30s --try"), 0, "")

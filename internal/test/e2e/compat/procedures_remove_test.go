@@ -58,8 +58,10 @@ func TestProcedureRemoveANode(t *testing.T) {
 // Without the removed entry, the later nodes have other ranks, which both releases accept from each other.
 func TestRemovalBesideThePreviousRelease(t *testing.T) {
 	withPrevious(t, func(t *testing.T, released version) {
-		s := newSite(t, 4, currentVersion, raftSettings(t)...)
-		s.machines[0].installed = released
+		s := newSite(t, 4, released, raftSettings(t)...)
+		for _, m := range s.machines[1:] {
+			m.installed = currentVersion
+		}
 		removed := s.machines[1]
 		s.startWithLocks()
 		s.awaitVoters()

@@ -12,10 +12,20 @@ import (
 	"holdfast/internal/test/harness"
 )
 
+// heldVersion returns the setting that keeps a rollback possible. The previous release accepts it too.
+func heldVersion() string { return fmt.Sprint(versionSetting, "=", previous.clusterVersion) }
+
+// startHeldCluster is startCluster for this release at the previous one's cluster version.
+func startHeldCluster(t *testing.T, setting string, extraEnv ...string) []*node {
+	held := currentVersion
+	held.clusterVersion = previous.clusterVersion
+	return startCluster(t, held, setting, append(extraEnv, heldVersion())...)
+}
+
 // A single node's journal and a cluster under load survive a rollback to the previous release.
 func TestRollback(t *testing.T) {
 	withPrevious(t, func(t *testing.T, released version) {
-		single, stored := newNode(t, journalAlways), expectedLocks{}
+		single, stored := newNode(t, journalAlways, heldVersion()), expectedLocks{}
 		for i, v := range []version{currentVersion, released, currentVersion} {
 			single.start(v)
 			single.awaitOK("/active")
@@ -25,7 +35,7 @@ func TestRollback(t *testing.T) {
 		}
 		for _, mode := range []string{ackMode, raftMode} {
 			runParallel(t, mode, func(t *testing.T) {
-				nodes, want := startCluster(t, currentVersion, mode), expectedLocks{}
+				nodes, want := startHeldCluster(t, mode), expectedLocks{}
 				nodes[0].populateLocks(want, "before/")
 				nodes[0].populateCrowd(want)
 				defer startLoad(t, nodes)()
@@ -66,7 +76,7 @@ func TestRollbackOfAStoppedCluster(t *testing.T) {
 	withPrevious(t, func(t *testing.T, released version) {
 		for mode, env := range map[string][]string{ackMode: {shortGrace, journalAlways}, raftMode: {shortGrace}} {
 			runParallel(t, mode, func(t *testing.T) {
-				nodes, want := startCluster(t, currentVersion, mode, env...), expectedLocks{}
+				nodes, want := startHeldCluster(t, mode, env...), expectedLocks{}
 				nodes[0].populateDeliveries(want)
 				id := awaitStoredClusterID(nodes)
 				stopNodes(nodes, syscall.SIGKILL)

@@ -208,7 +208,7 @@ func TestGPUGuideWithWeights(t *testing.T) {
 	r.startCluster("--scope lock,read --prefix jobs/", "HOLDFAST_NATIVE_STANDBY=forward", "HOLDFAST_HTTP_STANDBY=forward",
 		"HOLDFAST_MAX_HOLDERS=6", "HOLDFAST_MAX_WAITERS=4")
 	r.installJobs("python")
-	r.awaitOutput(asAdmin+"status", "cluster version 4")
+	r.awaitOutput(asAdmin+"status", "cluster version 5")
 	job := func(weight int) string { return r.block("--weight 2", "--weight 2", fmt.Sprint("--weight ", weight)) }
 	one := r.start(job(1)).expect("^working 0$")
 	two := r.start(job(2)).expect("^working 1,2$")
@@ -226,20 +226,20 @@ func TestGPUGuideWithWeights(t *testing.T) {
 }
 
 func followSharedDevices(r *reader) {
-	r.startCluster("--scope lock,read --prefix devices/", "HOLDFAST_MAX_LEASE=1h")
+	r.startCluster("--scope lock,read --prefix phones")
 	r.writeFile("make", "#!/bin/sh\necho working $2\nexec cat\n")
-	job := r.block("--or-key")
-	r.start(r.block("holdfast acquire")).expectExit(0)
-	r.expectTranscript(r.block("--try"))
-	first, second := r.start(job).expect("^working DEVICE=devices/[13]$"), r.start(job).expect("^working DEVICE=devices/[13]$")
-	third := r.start(job).expect("devices/2.* held by on-call .*new battery")
-	r.killActiveNode()
-	r.awaitOutput(asAdmin+"show devices/2 -o json", `(?s)"waiters": \[.*"connected": true`)
-	r.start(r.block("holdfast release")).expectExit(0)
-	third.expect("^working DEVICE=devices/2$").finish()
-	first.finish()
+	job := r.block("--resource")
+	r.start(r.block("pool add", "holdfast ", asAdmin)).expectExit(0)
+	first := r.start(job).expect("^working DEVICE=pixel-1$")
+	second := r.start(job).expect("^working DEVICE=pixel-2$")
+	r.start(r.block("pool disable", "holdfast ", asAdmin)).expectExit(0)
 	second.finish()
-	r.start("for n in 1 2 3; do holdfast acquire devices/$n --lease=30s --try; done").expectExit(0)
+	third := r.start(r.block("--resource", "pixel-*", "pixel-2")).expect(`waiting for "phones": resource "pixel-2" is disabled: new battery`)
+	r.killActiveNode()
+	r.awaitOutput("holdfast show phones", `pixel-2 +disabled +new battery`)
+	r.start(r.block("pool enable", "holdfast ", asAdmin)).expectExit(0)
+	third.expect("^working DEVICE=pixel-2$").finish()
+	first.finish()
 }
 
 func followReadersAndWriter(r *reader) {
