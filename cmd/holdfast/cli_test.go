@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -39,8 +40,8 @@ func allCommands(cmd *cobra.Command) []*cobra.Command {
 
 func TestHelp(t *testing.T) {
 	for _, cmd := range allCommands(newRootCmd(cli.NewApp("test", nil, nil, nil))) {
-		name := cmd.Name()
 		args := strings.Fields(cmd.CommandPath())[1:]
+		name := cmp.Or(strings.Join(args, "-"), cmd.Name())
 		o := runCLI(t.Context(), nil, append(args, "--help")...)
 		if o.code != 0 || o.stderr != "" {
 			t.Errorf("%s: %+v", cmd.CommandPath(), o)

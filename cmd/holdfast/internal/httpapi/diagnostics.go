@@ -21,7 +21,8 @@ type Record struct {
 	Outcome string    `json:"outcome"`
 	Weight  int       `json:"weight"`
 
-	SlotNumbers []int `json:"slot_numbers"`
+	Resource    string `json:"resource"`
+	SlotNumbers []int  `json:"slot_numbers"`
 }
 
 // Owner is the response of GET /v1/owner.
@@ -32,9 +33,20 @@ type Owner struct {
 		Waiters int    `json:"waiters"`
 		Holder
 	} `json:"holds"`
+	Waits          []Wait `json:"waits"`
 	HoldsTotal     int    `json:"holds_total"`
 	Chain          []Link `json:"chain"`
 	ChainTruncated bool   `json:"chain_truncated"`
+}
+
+// Wait is one of an owner's waits. It has no Link if only disabled resources block it.
+type Wait struct {
+	Key        string  `json:"key"`
+	Position   int     `json:"position"`
+	WaitingFor float64 `json:"waiting_for"`
+	Resource   string  `json:"resource"` // the pattern
+
+	Disabled *struct{ Resource, Reason string } `json:"disabled"` // one of the matches, if all are disabled
 }
 
 // SimilarOwners is the response of GET /v1/similar-owners.
@@ -50,6 +62,7 @@ type Link struct {
 	Key        string  `json:"key"`
 	Position   int     `json:"position"`
 	WaitingFor float64 `json:"waiting_for"`
+	Resource   string  `json:"resource"` // the pattern
 	Blocker    string  `json:"blocker"`
 	State      string  `json:"state"`
 	Holder     *Holder `json:"holder"` // nil: the blocker is a waiter

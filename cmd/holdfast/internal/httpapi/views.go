@@ -2,6 +2,8 @@ package httpapi
 
 import (
 	"net/url"
+	"strings"
+	"time"
 
 	"holdfast/internal/base/membership"
 )
@@ -49,6 +51,30 @@ type Lock struct {
 	HoldersTotal int      `json:"holders_total"`
 	Waiters      []Waiter `json:"waiters"`
 	WaitersTotal int      `json:"waiters_total"`
+
+	Resources []Resource `json:"resources"` // of a pool
+}
+
+// ModePool is the Mode of a pool.
+const ModePool = "pool"
+
+// Resource is one resource of a pool.
+type Resource struct {
+	Name             string    `json:"name"`
+	State            string    `json:"state"`
+	Reason           string    `json:"reason"` // empty unless it is disabled or removed
+	DisabledBy       string    `json:"disabled_by"`
+	DisabledIdentity string    `json:"disabled_identity"`
+	DisabledAt       time.Time `json:"disabled_at"`
+}
+
+// IsRemoved reports whether the resource is listed only until its holder is done.
+func (r Resource) IsRemoved() bool { return r.Reason != "" && r.DisabledAt.IsZero() }
+
+// Matches reports whether an acquire with that pattern can get the resource of that name.
+func Matches(pattern, name string) bool {
+	prefix, isWildcard := strings.CutSuffix(pattern, "*")
+	return pattern == name || (isWildcard && strings.HasPrefix(name, prefix))
 }
 
 // Holder is a client that holds a key.
@@ -63,6 +89,7 @@ type Holder struct {
 	Slot    *int    `json:"slot"`  // nil: none
 	Slots   int     `json:"slots"` // its own limit
 
+	Resource    string   `json:"resource"`
 	SlotNumbers []int    `json:"slot_numbers"`
 	ExtendedAgo *float64 `json:"extended_ago"` // nil: no extension seen
 	Connected   *bool    `json:"connected"`    // nil: unknown
@@ -81,6 +108,7 @@ type Waiter struct {
 	Slots      int      `json:"slots"` // its own limit
 	Shared     bool     `json:"shared"`
 	Weight     int      `json:"weight"`
+	Resource   string   `json:"resource"` // the pattern
 }
 
 // Item is one key in the response of GET /v1/locks. A nil field does not apply to the key.
@@ -100,4 +128,6 @@ type Item struct {
 	Connected  *bool    `json:"connected"`
 	Finished   bool     `json:"finished"`
 	ClientLost bool     `json:"client_lost"`
+	Free       int      `json:"free"` // resources of a pool
+	Disabled   int      `json:"disabled"`
 }

@@ -120,6 +120,9 @@ func explainNoHold(ctx context.Context, a *cli.App, key, owner string) error {
 func listHolds(holds []client.Holder) (lines string) {
 	for _, h := range holds {
 		lines += fmt.Sprintf("\n  %d, held for %s", h.Token, display.FormatSeconds(h.Age.Seconds()))
+		if h.Resource != "" {
+			lines += ", resource " + display.Text(h.Resource)
+		}
 		if h.Value != "" {
 			lines += " with the value " + display.Quoted(h.Value)
 		}

@@ -12,20 +12,22 @@ import (
 
 	"holdfast/client"
 	"holdfast/cmd/holdfast/internal/cli"
+	"holdfast/cmd/holdfast/internal/display"
 )
 
 // EnvRunHolds lists the locks of all enclosing runs, each as a line from DescribeHold.
 const EnvRunHolds = "_HOLDFAST_RUN_HOLDS"
 
-// runHoldFormat has the fields of runHold.
-const runHoldFormat = "%d %d %t %q\n"
+// runHoldFormat has the fields of runHold. Only the line of a pool goes on with a resource.
+const runHoldFormat = "%d %d %t %q"
 
 // runHold is a lock that an enclosing run had when it started its command.
 type runHold struct {
-	pid    int
-	token  uint64
-	shared bool
-	key    string
+	pid      int
+	token    uint64
+	shared   bool
+	key      string
+	resource string
 }
 
 // DescribeHold returns the line of EnvRunHolds for a lock that this process has acquired with these
@@ -34,14 +36,24 @@ func (f *Flags) DescribeHold(lock *client.Lock) string {
 	if f.Slots > 1 {
 		return ""
 	}
-	return fmt.Sprintf(runHoldFormat, os.Getpid(), lock.Token(), f.shared, lock.Key())
+	line := fmt.Sprintf(runHoldFormat, os.Getpid(), lock.Token(), f.shared, lock.Key())
+	if f.Resource != "" {
+		line += fmt.Sprintf(" %q", lock.Resource())
+	}
+	return line + "\n"
+}
+
+// InheritsResource reports whether EnvResource names a resource of an enclosing run.
+func InheritsResource(a *cli.App) bool {
+	name := a.Getenv(EnvResource)
+	return slices.ContainsFunc(parseRunHolds(a.Getenv(EnvRunHolds)), func(h runHold) bool { return h.resource == name && h.isRunAlive() })
 }
 
 // parseRunHolds skips the lines that it cannot read.
 func parseRunHolds(text string) (holds []runHold) {
 	for line := range strings.Lines(text) {
 		var h runHold
-		if _, err := fmt.Sscanf(line, runHoldFormat, &h.pid, &h.token, &h.shared, &h.key); err == nil {
+		if n, _ := fmt.Sscanf(line, runHoldFormat+" %q", &h.pid, &h.token, &h.shared, &h.key, &h.resource); n >= 4 {
 			holds = append(holds, h)
 		}
 	}
@@ -49,7 +61,7 @@ func parseRunHolds(text string) (holds []runHold) {
 }
 
 // checkNesting refuses an unlimited wait for a lock that only an enclosing run could free, because
-// that run waits for this command.
+// that run waits for this command. A wildcard equals no resource, so it is never refused.
 func (f *Flags) checkNesting(ctx context.Context, c *client.Client, holds []runHold, wanted []string) error {
 	if f.Wait >= 0 || f.Slots > 1 {
 		return nil
@@ -57,8 +69,8 @@ func (f *Flags) checkNesting(ctx context.Context, c *client.Client, holds []runH
 	holds = slices.DeleteFunc(holds, func(h runHold) bool { return (h.shared && f.shared) || !h.isRunAlive() })
 	for _, h := range holds {
 		// The server is asked last, because it then sends the run no notices until the run's next extension.
-		if slices.Contains(wanted, h.key) && h.isHeld(ctx, c) {
-			return fmt.Errorf("an enclosing run holds %q and is not reentrant, so this command would wait for ever", h.key)
+		if slices.Contains(wanted, h.key) && h.resource == f.Resource && h.isHeld(ctx, c) {
+			return fmt.Errorf("an enclosing run holds %q%s and is not reentrant, so this command would wait for ever", h.key, display.InPool(h.resource))
 		}
 	}
 	return nil

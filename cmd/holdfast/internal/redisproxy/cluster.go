@@ -24,7 +24,7 @@ func (c cluster) read(ctx context.Context, key string) (grant, error) {
 	}
 	h := state.Holders[0]
 	value, ok := decodeValue(h.Value)
-	if !ok || h.Token == 0 {
+	if !ok || h.Token == 0 || h.Resource != "" {
 		return foreignGrant, nil
 	}
 	// The request's duration is not subtracted from the TTL: a script that adds to it would lose that time.
