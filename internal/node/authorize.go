@@ -53,13 +53,12 @@ func (n *Node) refusalCodeLocked(now locks.Time, s *Session, c *locks.Command, r
 // authorizeLocked reports whether the caller's scope and prefixes cover a command. It also marks an
 // operator's command for the table, which checks ownership.
 func (n *Node) authorizeLocked(s *Session, c *locks.Command) bool {
-	if c.Op == locks.OpDisable {
-		c.Operator = s.caller.May(auth.Operate, c.Key)
-		return c.Operator || s.caller.May(auth.Lock, c.Key)
-	}
-	c.Operator = n.cfg.Table.OwnerOnly && s.caller.May(auth.Operate, c.Key)
-	if s.caller == nil || isProbe(c) {
+	c.Operator = s.caller == nil || s.caller.May(auth.Operate, c.Key)
+	switch {
+	case c.Operator, isProbe(c):
 		return true
+	case c.Op == locks.OpDisable:
+		return s.caller.May(auth.Lock, c.Key)
 	}
 	scope := requiredScopes[c.Op]
 	return scope == 0 || s.caller.May(scope, c.Key)
