@@ -88,7 +88,7 @@ func TestTopStopsAndContinues(t *testing.T) {
 		screen.awaitText(fmt.Sprintf("stopped %d.", i+1))
 		s.acquireKeys(fmt.Sprint("k", i))
 		screen.typeKeys("\n")
-		screen.awaitText("q quit", fmt.Sprintf("%d keys held", i+1))
+		screen.awaitText("q quit", fmt.Sprintf("%d keys in use", i+1))
 	}
 	screen.typeKeys("q")
 	screen.awaitText("done 0")
