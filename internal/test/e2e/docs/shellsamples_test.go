@@ -29,7 +29,6 @@ var (
 
 // samplesWithoutWork identifies the samples that only show a request, and protect no work.
 var samplesWithoutWork = []string{
-	"holdfast acquire devices/2",
 	"holdfast acquire jobs/drill",
 	`|| echo "exit code $?"`,
 	"key=job&lease=60",
@@ -107,6 +106,9 @@ func TestShellSamples(t *testing.T) {
 				t.Run(location+"/"+shell+"/"+name, func(t *testing.T) {
 					own := *r
 					own.t = t
+					if strings.Contains(text, "--resource") {
+						own.start("holdfast pool add " + key + " pixel-1").expectExit(0)
+					}
 					check(&shellTrial{&own, node, shell, key, sampleKeyPattern.ReplaceAllString(text, "${1}"+key)})
 				})
 			}
@@ -138,8 +140,11 @@ func (s *shellTrial) run(work string) *terminal {
 	return p
 }
 
-// occupy takes all slots of the key.
+// occupy takes all slots of the key, or its only resource.
 func (s *shellTrial) occupy() (token string) {
+	if s.has("--resource") {
+		return strings.Fields(s.start("holdfast acquire -q " + s.key + " --lease 10m --resource pixel-1").expectExit(0))[0]
+	}
 	slots := cmp.Or(strings.TrimPrefix(regexp.MustCompile(`--slots \d+`).FindString(s.script), "--slots "), "1")
 	return s.start(fmt.Sprintf("holdfast acquire -q %s --lease 10m --slots %s --weight %[2]s", s.key, slots)).expectExit(0)
 }
