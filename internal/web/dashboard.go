@@ -37,6 +37,10 @@ func (s *Server) addDashboardRoutes(r chi.Router) {
 		_, err := params.Reason(params.Text(text))
 		return err
 	}
+	cfg.CheckDisableReason = func(text string) error {
+		_, err := params.DisableReason(params.Text(text))
+		return err
+	}
 	if cfg.Audit == nil {
 		cfg.Audit = s.auditDashboardAction
 	}

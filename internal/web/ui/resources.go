@@ -10,7 +10,6 @@ import (
 	"holdfast/internal/auth"
 	"holdfast/internal/base/explain"
 	"holdfast/internal/locks"
-	"holdfast/wire"
 )
 
 // resourceRow is one resource of a pool.
@@ -112,8 +111,8 @@ func (u *UI) handleResource(w http.ResponseWriter, r *http.Request) {
 	c := locks.Command{Op: locks.OpDisable, Key: []byte(key), Resource: []byte(in.Get("resource")), Value: []byte(strings.TrimSpace(in.Get("reason")))}
 	if disabling, _ := strconv.ParseUint(in.Get("disabling"), 10, 64); disabling != 0 {
 		c.Op, c.Token = locks.OpEnable, locks.Token(disabling)
-	} else if err := wire.CheckReason(c.Value); err != nil {
-		u.writeResourceForm(w, r, in, "Nothing was changed: "+err.Error()+".")
+	} else if err := u.cfg.CheckDisableReason(string(c.Value)); err != nil {
+		u.writeResourceForm(w, r, in, "Nothing was changed. Reason: "+err.Error()+".")
 		return
 	}
 	switch reply, ok := u.cfg.RunCommand(r, c); {

@@ -78,6 +78,9 @@ type Config struct {
 	// "The reason ...", as in "is empty". It is required if Mode is Full.
 	CheckReason func(text string) error
 
+	// CheckDisableReason validates the reason for disabling a resource. It is required if Mode is Full.
+	CheckDisableReason func(text string) error
+
 	// Audit, if not nil, is called for each operator action.
 	Audit func(r *http.Request, a Action)
 }
