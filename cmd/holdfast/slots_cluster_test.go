@@ -8,7 +8,7 @@ import (
 	"holdfast/internal/test/harness"
 )
 
-func TestClusterThatStartsWithANodeDownHasAllFeatures(t *testing.T) {
+func TestClusterThatStartsWithANodeDownHasTheLowestVersion(t *testing.T) {
 	t.Parallel()
 	c := harness.NewCluster(t, 3, "HOLDFAST_SUSPICION=1s", "HOLDFAST_START_GRACE=1500ms")
 	first := c.StartNode(t, c.Nodes[0])
@@ -20,7 +20,7 @@ func TestClusterThatStartsWithANodeDownHasAllFeatures(t *testing.T) {
 	if o.code != exitOK || !strings.Contains(o.stdout, `"slot": 0`) {
 		t.Errorf("acquire: %+v", o)
 	}
-	if o := runCLI(t.Context(), nil, "status", addr); !strings.Contains(o.stdout, "cluster version 5\n") {
+	if o := runCLI(t.Context(), nil, "status", addr); !strings.Contains(o.stdout, "cluster version 4") || !strings.Contains(o.stdout, "version 5 is held back: n3 is not connected") {
 		t.Errorf("status: %+v", o)
 	}
 }

@@ -29,13 +29,11 @@ const maxResponseBytes = 4 << 20
 // reports whether it did. The active node also gets invalid messages, so that it responds to the
 // earlier ones before it closes.
 func (c *socket) relayMessage(m *message, text []byte) bool {
-	switch m.op {
-	case "watch", "unwatch":
+	if m.op == "watch" || m.op == "unwatch" {
 		return false
-	case "acquire", "release", "extend", "cancel", "holders":
-		if c.relay == nil && c.sess == nil && c.isAuthenticated() {
-			c.openRelay()
-		}
+	}
+	if _, known := opHandlers[m.op]; known && m.op != "ping" && c.relay == nil && c.sess == nil && c.isAuthenticated() {
+		c.openRelay()
 	}
 	if c.relay == nil {
 		return false
