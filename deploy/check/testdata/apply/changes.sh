@@ -36,9 +36,20 @@ expect_renewed_certificates
 succeeds 'sed -i s/MAX_LEASE=1h/MAX_LEASE=2h/ cluster/*/env; holdfast apply cluster'
 succeeds 'holdfast acquire long --lease 90m'
 
-# Five nodes, and then four, without the second, and three, without the first, whose machine is dead.
+# Five nodes.
 succeeds "holdfast setup cluster --add n4=10.0.0.4 n5=10.0.0.5; holdfast apply cluster --package holdfast-$NEW.deb"
 expect_settled 5 "$NEW"
+
+# The cluster version is held through all that, also on the new nodes, until the operator raises it.
+fails 'holdfast pool add lab a b' 'cluster version'
+succeeds 'holdfast apply cluster --raise-cluster-version'
+expect_settled 5 "$NEW"
+succeeds 'holdfast pool add lab a b && holdfast pool disable lab a --reason battery && holdfast acquire lab --resource b --lease 30m'
+before=$(processes n1 n2 n3 n4 n5)
+fails "holdfast apply cluster --package holdfast-$OLD.deb" 'the cluster has risen'
+[[ $(processes n1 n2 n3 n4 n5) == "$before" ]] || fail "a refused rollback has restarted a node"
+
+# Four nodes, without the second, and three, without the first, whose machine is dead.
 succeeds 'holdfast setup cluster --remove n2; holdfast token early --revoke --file cluster/tokens; holdfast apply cluster'
 printed '^reload n2: tokens'
 is_retired n2 || fail "n2 is still enabled, or has lost its data"
@@ -56,3 +67,5 @@ expect_settled 3 "$NEW"
 
 stop_canary
 fails 'holdfast acquire long --lease 1m --try' 'held'
+fails 'holdfast acquire lab --resource a --lease 1m --try' 'battery'
+fails 'holdfast acquire lab --resource b --lease 1m --try' 'held'
