@@ -44,10 +44,10 @@ func (m *Merger) commitList(key []byte, change *ListChange) {
 	m.t.commit(m.now, location{keyHash: hash, entryID: m.t.findEntry(key, hash)}, m.fx)
 }
 
-// mergedList returns the change that turns the local list into the merged one, and whether that has
-// any resource.
-func (m *Merger) mergedList(local, remote []*resource) (change *ListChange, hasAny bool) {
-	change = new(ListChange)
+// mergedList returns the change that turns the local list into the merged one, and whether each name
+// in that is enabled.
+func (m *Merger) mergedList(local, remote []*resource) (change *ListChange, isEnabled map[string]bool) {
+	change, isEnabled = new(ListChange), map[string]bool{}
 	m.fx.work += len(local) + len(remote)
 	ours, theirs := &pool{resources: local}, &pool{resources: remote}
 	var names []string
@@ -66,9 +66,11 @@ func (m *Merger) mergedList(local, remote []*resource) (change *ListChange, hasA
 		if merged != a {
 			change.Resources = append(change.Resources, merged)
 		}
-		hasAny = hasAny || merged.Added != 0
+		if merged.Added != 0 {
+			isEnabled[name] = merged.Disabled == 0
+		}
 	}
-	return change, hasAny
+	return change, isEnabled
 }
 
 // mergedResource keeps the later add and the later disabling of those that have not ended.
@@ -106,8 +108,11 @@ func (m *Merger) mergePool(theirs *keyEntry, at *location) (kept int) {
 	if at.entryID != 0 {
 		local = m.t.resourcesOf(m.t.entries.at(at.entryID))
 	}
-	change, isPool := m.mergedList(local, remote)
-	isPool = isPool || slices.ContainsFunc(m.candidates, func(g mergeCandidate) bool { return g.claim.pooled })
+	change, isEnabled := m.mergedList(local, remote)
+	m.candidates = slices.DeleteFunc(m.candidates, func(g mergeCandidate) bool {
+		return g.claim.pooled && m.isUnsent(g, at.entryID) && !isEnabled[m.other.resourceOf(g.claim)]
+	})
+	isPool := len(isEnabled) > 0 || slices.ContainsFunc(m.candidates, func(g mergeCandidate) bool { return g.claim.pooled })
 	if isPool {
 		kept = m.chooseResourceHolders()
 	} else {
@@ -124,6 +129,19 @@ func (m *Merger) mergePool(theirs *keyEntry, at *location) (kept int) {
 	}
 	at.entryID = m.t.findEntry(key, at.keyHash)
 	return kept
+}
+
+// isUnsent reports whether g is a remote grant that is known not to have reached its client. To import it
+// would be to grant its resource now. eid is the local key (0 = none).
+func (m *Merger) isUnsent(g mergeCandidate, eid uint32) bool {
+	if g.isLocal {
+		return false
+	}
+	var waiter uint32
+	if eid != 0 {
+		waiter = m.t.findWaiter(eid, g.claim.ticket)
+	}
+	return m.IsUnanswered() || (waiter != 0 && m.t.isConnected(m.t.claims.at(waiter).session))
 }
 
 // chooseResourceHolders is chooseWinners for a pool.

@@ -243,9 +243,9 @@ func (m *model) applyList(k *modelKey, change *ListChange, by *Origin) {
 	}
 }
 
-// mergedList returns the change that merges a remote list into k's, and whether any resource remains.
-func (m *model) mergedList(k *modelKey, theirs map[string]Resource) (change *ListChange, hasAny bool) {
-	change = new(ListChange)
+// mergedList returns the change that merges a remote list into k's, and the merged list.
+func (m *model) mergedList(k *modelKey, theirs map[string]Resource) (change *ListChange, list map[string]Resource) {
+	change, list = new(ListChange), map[string]Resource{}
 	names := slices.Concat(slices.Collect(maps.Keys(k.list)), slices.Collect(maps.Keys(theirs)))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
@@ -271,9 +271,11 @@ func (m *model) mergedList(k *modelKey, theirs map[string]Resource) (change *Lis
 		if ours := sides[0]; merged.Added != ours.Added || merged.Disabled != ours.Disabled {
 			change.Resources = append(change.Resources, merged)
 		}
-		hasAny = hasAny || merged.Added != 0
+		if merged.Added != 0 {
+			list[name] = merged
+		}
 	}
-	return change, hasAny
+	return change, list
 }
 
 // chooseResourceHolders returns one grant for each resource.

@@ -191,6 +191,31 @@ func TestMergeIgnoresAnUnansweredChangeOfAList(t *testing.T) {
 	}
 }
 
+// A node journals a grant and crashes before it answers. At the successor, the resource goes out of
+// service. Either the journal or the client's repeat shows that the grant was never sent.
+func TestMergeDropsAnUnsentGrantOfAResourceThatIsOutOfService(t *testing.T) {
+	for op, want := range map[Op]string{OpDisable: "broken:disabled spare:disabled", OpRemoveResources: "spare:disabled"} {
+		for _, isRepeated := range []bool{false, true} {
+			crashed := newSide(0, nil)
+			crashed.onPool(OpAddResources, "broken", "spare")
+			crashed.onPool(OpDisable, "spare")
+			successor := newSide(1, crashed)
+			unsent := crashed.onPool(OpAcquire, "*")
+			successor.onPool(op, "broken")
+			if isRepeated {
+				successor.Do(0, &Command{Op: OpAcquire, Session: 1, Key: []byte("k"), Resource: []byte("*"), Ticket: unsent.Ticket}, &successor.fx)
+			} else {
+				crashed.MarkUnanswered()
+			}
+			waiters := successor.Stats().Waiters
+			successor.Merge(0, crashed.Table, &successor.fx)
+			if got := successor.states(); got != want || successor.Stats().Waiters != waiters {
+				t.Errorf("%v, repeated %t: got %q and %+v", op, isRepeated, got, successor.Stats())
+			}
+		}
+	}
+}
+
 func TestRetiredTokensAreLimited(t *testing.T) {
 	c := newSide(0, nil)
 	for range maxRetired/MaxResources + 1 {
