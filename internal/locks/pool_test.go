@@ -70,6 +70,26 @@ func TestRemoveFailsACrowdInStepsEvenAcrossAFailover(t *testing.T) {
 	}
 }
 
+// A snapshot sends the waiters of a crowded key from last to first.
+func TestPoolKeepsItsOrderThroughASplitSnapshot(t *testing.T) {
+	c, follower := newCrowd(DefaultConfig()), newCrowd(DefaultConfig())
+	c.onPool(OpAddResources, "only")
+	c.onPool(OpDisable, "only")
+	first := c.onPool(OpAcquire, "*").Ticket
+	for range 10 {
+		c.onPool(OpAcquire, "*")
+	}
+	c.fx.Reset()
+	for cursor := c.Snapshot(0, 0, 2, &c.fx); cursor != 0; {
+		cursor = c.Snapshot(0, cursor, 2, &c.fx)
+	}
+	c.replicateTo(follower.Table)
+	follower.onPool(OpEnable, "only")
+	if last := follower.fx.Events[len(follower.fx.Events)-1]; last.Kind != EventGrant || last.Ticket != first {
+		t.Errorf("got %v for ticket %x, want a grant for %x", last.Kind, last.Ticket, first)
+	}
+}
+
 // Otherwise a step-down would leave an empty pool, which refuses the next active node's locks.
 func TestPoolEndsInTheStepOfItsLastWaiter(t *testing.T) {
 	for waiters := range 2 * testStep {

@@ -27,14 +27,15 @@ func TestOnlyUncommittedSuccessesAreInDoubt(t *testing.T) {
 			{Op: locks.OpExtend, Ref: 3, Key: key, Token: token},
 			{Op: locks.OpRelease, Ref: 4, Key: key, Token: token},
 			{Op: locks.OpRelease, Ref: 5, Key: key, Token: token},
+			{Op: locks.OpAddResources, Ref: 6, Key: []byte("pool"), Resources: []string{"phone"}},
 		})
 		n.OnJournalError(errors.New("no space"))
-		s.Do([]locks.Command{acquireCommand("c", 6, time.Minute)})
+		s.Do([]locks.Command{acquireCommand("c", 7, time.Minute)})
 		for _, r := range x.replies {
-			if r.InDoubt != slices.Contains([]uint64{2, 3, 4}, r.Ref) {
+			if r.InDoubt != slices.Contains([]uint64{2, 3, 4, 6}, r.Ref) {
 				t.Errorf("reply %d: InDoubt = %v", r.Ref, r.InDoubt)
 			}
 		}
-		wantReplies(t, &x, "2 moved b", "3 moved a", "4 moved a", "5 moved a", "0 moved ", "6 moved c")
+		wantReplies(t, &x, "2 moved b", "3 moved a", "4 moved a", "5 moved a", "6 moved pool", "0 moved ", "7 moved c")
 	})
 }
