@@ -4,7 +4,6 @@ import "bytes"
 
 // The limits of a pool.
 const (
-	MaxResources     = 1000
 	MaxResourceBytes = 128 // of a resource's name
 	MaxReasonBytes   = 256 // of the reason for a disabling
 )

@@ -26,16 +26,15 @@ const clockStart = 1_767_225_600_000
 // changeList handles the commands that change a pool's list.
 func (t *Table) changeList(now Time, c *Command, fx *Effects) {
 	eid := t.findAndSettle(now, c, fx)
-	createsPool := c.Op == OpAddResources && eid == 0 && t.version >= VersionPools
-	if c.Op == OpAddResources && eid != 0 && !t.entries.at(eid).isPool() && t.version >= VersionPools {
+	p := new(pool)
+	switch mayCreate := c.Op == OpAddResources && t.version >= VersionPools; {
+	case mayCreate && eid == 0:
+	case mayCreate && !t.entries.at(eid).isPool():
 		c.reply(NotPool, fx).Detail = "key: in use as a lock; a pool needs a key that nobody holds or waits for"
 		return
-	}
-	if !createsPool && t.refuseUnlessPool(c, eid, fx) {
+	case t.refuseUnlessPool(c, eid, fx):
 		return
-	}
-	p := new(pool)
-	if !createsPool {
+	default:
 		p = t.pools[t.entries.at(eid)]
 	}
 	change := &ListChange{Op: c.Op}
