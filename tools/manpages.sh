@@ -23,4 +23,4 @@ done
 
 for shell in bash zsh fish; do holdfast completion "$shell" >"$out/completions/holdfast.$shell"; done
 flags=$(holdfastd --help | grep -oE -- '--[a-z-]+' | sort -u | xargs)
-echo "complete -o default -W 'healthcheck init check-env check-service $flags' holdfastd" >"$out/completions/holdfastd.bash"
+echo "complete -o default -W 'healthcheck init $flags' holdfastd" >"$out/completions/holdfastd.bash"

@@ -45,7 +45,7 @@ programs() {
 packages() {
     local nfpm format
     nfpm=$(go -C tools/nfpm tool -n nfpm)
-    cp -r deploy/package/* "$stage/manual" deploy/prometheus/holdfast.rules.yml deploy/grafana/holdfast.json "$1/"
+    cp -RL deploy/package/* "$stage/manual" deploy/prometheus/holdfast.rules.yml deploy/grafana/holdfast.json "$1/"
     sed -i 's|/usr/local/bin/|/usr/bin/|' "$1/systemd/holdfastd.service"
     for format in deb rpm; do (cd "$1" && ARCH=$2 "$nfpm" package --packager "$format" --target "$out"); done
 }

@@ -25,8 +25,14 @@ func settingFlags(sources *config.Sources) *pflag.FlagSet {
 	return fs
 }
 
-// parseArgs returns the command: "serve", "check-config", "healthcheck", "init", "check-env", "check-service",
-// "reload", "test-server", "version" or "help".
+// removedCommandAdvice is for the commands that a unit file or a script may still run.
+var removedCommandAdvice = map[string]string{
+	"check-env": ": the node checks its file itself; replace the copy of holdfastd.service that runs check-env " +
+		"with this release's unit, and run 'systemctl daemon-reload'",
+	"check-service": ": use --check-config as the service's user, as in docs/running/install.md",
+}
+
+// parseArgs returns the command: "serve", "check-config", "healthcheck", "init", "reload", "test-server", "version" or "help".
 func parseArgs(args []string) (command string, sources config.Sources, err error) {
 	fs := settingFlags(&sources)
 	check := fs.Bool("check-config", false, "")
@@ -49,13 +55,13 @@ func parseArgs(args []string) (command string, sources config.Sources, err error
 		command = "version"
 	case *check:
 		command = "check-config"
-	case slices.Contains([]string{"healthcheck", "init", "check-env", "check-service", "reload", "test-server", "version", "help"}, fs.Arg(0)):
+	case slices.Contains([]string{"healthcheck", "init", "reload", "test-server", "version", "help"}, fs.Arg(0)):
 		command, rest = rest[0], rest[1:]
 	}
 	if *showHelp {
 		command = "help"
 	}
-	if (command == "test-server" || command == "check-service" || command == "reload") && fs.NFlag() > 0 {
+	if (command == "test-server" || command == "reload") && fs.NFlag() > 0 {
 		err = fmt.Errorf("%s takes no flags", command)
 	}
 	if len(rest) > 0 { // also beside -h, or "healthcheck -h HOST" would pass
@@ -63,7 +69,7 @@ func parseArgs(args []string) (command string, sources config.Sources, err error
 		if assigns {
 			name += "=…" // the value may be a secret
 		}
-		err = fmt.Errorf("unexpected argument %q", name)
+		err = fmt.Errorf("unexpected argument %q%s", name, removedCommandAdvice[name])
 	}
 	return command, sources, err
 }

@@ -38,18 +38,11 @@ func TestFlags(t *testing.T) {
 	}
 }
 
-func TestCheckEnv(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "env")
-	for content, want := range map[string]int{"HOLDFAST_AUTH_TOKEN_FILE=/none\n": exitOK, "export HOLDFAST_UI=off\n": exitUsage} {
-		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
+func TestRemovedCommandsNameTheStep(t *testing.T) {
+	for command, step := range map[string]string{"check-env --config /dev/null": "this release's unit", "check-service": "--check-config"} {
+		if code, _, stderr := runCommand(t, strings.Fields(command)); code != exitUsage || !strings.Contains(stderr, step) {
+			t.Errorf("%s: exit code %d\n%s", command, code, stderr)
 		}
-		if code, _, stderr := runCommand(t, []string{"check-env", "--config", file}); code != want {
-			t.Errorf("%q: exit code %d, want %d\n%s", content, code, want, stderr)
-		}
-	}
-	if code, _, _ := runCommand(t, []string{"check-env"}); code != exitUsage {
-		t.Errorf("without a file: exit code %d", code)
 	}
 }
 

@@ -16,8 +16,6 @@ Usage:
   holdfastd [flags] --check-config   Print the effective configuration, and what a start would report
   holdfastd [flags] healthcheck      Exit with 0 if the local node is ready, otherwise with 1
   holdfastd init --config FILE       Create FILE with a random cluster secret, unless it exists
-  holdfastd check-service            As root, let systemd try the service; exit with 2 if it would not start
-  holdfastd check-env --config FILE  Exit with 2 if systemd's EnvironmentFile= would misread a line of FILE
   holdfastd reload                   Reload the node $MAINPID, or exit with 1 and the reason; for ExecReload=
   holdfastd test-server              Run a node for a client's test helper; see docs/reference/testing.md
   holdfastd --version                Print the version

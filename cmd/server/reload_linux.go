@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"holdfast/internal/daemon"
 	"holdfast/internal/daemon/config"
 )
 
@@ -26,15 +27,16 @@ const (
 	exitRestartNeeded = 3
 )
 
+// reloadResult also passes between two releases, from the installation of a package until the restart.
 type reloadResult struct {
-	Error              string // empty if the reload succeeded
-	EnvironmentChanged bool
+	Error         string // empty if the reload succeeded
+	RestartNeeded bool   `json:"EnvironmentChanged"`
 }
 
 func reloadSocket(pid int) string { return fmt.Sprint("@holdfastd/reload/", pid) }
 
 // credentialsDigest summarizes the variables of config.Credentials. The command sends it to the node, because
-// systemd reads EnvironmentFile= again only for the command.
+// only the command gets the unit's current environment.
 func credentialsDigest() []byte {
 	sum := sha256.New()
 	for _, name := range config.Credentials {
@@ -72,9 +74,9 @@ func respondToReload(nc net.Conn, reload func(bool) error) {
 	if _, err := io.ReadFull(nc, digest); err != nil {
 		return
 	}
-	result := reloadResult{EnvironmentChanged: !bytes.Equal(digest, credentialsDigest())}
-	if err := reload(result.EnvironmentChanged); err != nil {
-		result.Error = err.Error()
+	var result reloadResult
+	if err := reload(!bytes.Equal(digest, credentialsDigest())); err != nil {
+		result = reloadResult{Error: err.Error(), RestartNeeded: errors.Is(err, daemon.ErrRestartNeeded)}
 	}
 	nc.SetDeadline(time.Now().Add(time.Second))
 	_ = json.NewEncoder(nc).Encode(result) // the command reports a missing result
@@ -100,7 +102,7 @@ func requestReload() (exitCode int, err error) {
 	switch err := json.NewDecoder(nc).Decode(&result); {
 	case err != nil:
 		return exitFailed, fmt.Errorf("no result from the node, which may be stopping or run as another user: %w", err)
-	case result.EnvironmentChanged:
+	case result.RestartNeeded:
 		return exitRestartNeeded, errors.New(result.Error)
 	case result.Error != "":
 		return exitFailed, errors.New(result.Error)

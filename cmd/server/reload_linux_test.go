@@ -133,6 +133,11 @@ func TestReloadCannotTurnAuthenticationOn(t *testing.T) {
 		if out, ok := runReload(d.process.Cmd.Process.Pid); ok != (tt.reason == "") || !strings.Contains(out, tt.reason) {
 			t.Errorf("%q: succeeded: %t, with %q", tt.text, ok, out)
 		}
+		cmd := exec.Command(harness.Holdfastd.Path(), "reload")
+		cmd.Env = []string{fmt.Sprint("MAINPID=", d.process.Cmd.Process.Pid)}
+		if err := cmd.Run(); cmd.ProcessState.ExitCode() != tt.failed*exitFailed+tt.restartNeeded*exitRestartNeeded {
+			t.Errorf("%q: %v", tt.text, err)
+		}
 		_, metrics := httpRequest(t, "GET", "http://"+addr+"/metrics")
 		wantReloadGauges(t, metrics, tt.failed, tt.restartNeeded)
 	}

@@ -52,18 +52,32 @@ func buildRelease(t *testing.T, version, settings string) (exports string) {
 	return exports
 }
 
+// lastWithEnvironmentFile is the commit of 0.3.0, whose unit has systemd read /etc/holdfast/env.
+const lastWithEnvironmentFile = "d15cb6f7"
+
 // TestInstall builds a release candidate for this platform, then installs it in each way that
 // docs/running/install.md describes, and follows docs/running/production.md with it.
 func TestInstall(t *testing.T) {
 	t.Parallel()
 	exports := buildRelease(t, "0.9.9-rc.1", "SBOM=0 SYSTEMS=linux/"+runtime.GOARCH)
 	testPackages(t, exports)
-	for _, name := range []string{"archive", "deb", "systemd", "verdicts", "source", "go", "python", "javascript"} {
+	for _, name := range []string{"archive", "deb", "systemd", "source", "go", "python", "javascript"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			runShell(t, t.TempDir(), exports+`unshare --net --mount --pid --fork --kill-child --mount-proc "$REPO/deploy/check/testdata/install/run.sh" `+name)
 		})
 	}
+	t.Run("upgrade", func(t *testing.T) {
+		t.Parallel()
+		root, err := filepath.Abs(repoRoot)
+		if err != nil {
+			t.Fatal(err)
+		}
+		runShell(t, t.TempDir(), exports+`mkdir old
+			git -C '`+root+`' archive `+lastWithEnvironmentFile+` | tar -x -C old
+			"$REPO/deploy/check/testdata/apply/package.sh" old 0.3.0 "$PWD"
+			unshare --net --mount --pid --fork --kill-child --mount-proc "$REPO/deploy/check/testdata/install/run.sh" upgrade`)
+	})
 	t.Run("rebuild", func(t *testing.T) {
 		t.Parallel()
 		testRebuild(t, exports)

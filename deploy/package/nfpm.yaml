@@ -16,6 +16,7 @@ contents:
   - {src: systemd/holdfast.sysusers.conf, dst: /usr/lib/sysusers.d/holdfast.conf}
   - {dst: /etc/holdfast, type: dir, file_info: {mode: 0750, group: holdfast}}
   - {src: env, dst: /etc/holdfast/env, type: config|noreplace, file_info: {mode: 0640, group: holdfast}}
+  - {src: checkunit.sh, dst: /usr/share/holdfast/checkunit.sh, file_info: {mode: 0644}}
   - {src: man/*, dst: /usr/share/man/man1/}
   - {src: completions/holdfast.bash, dst: /usr/share/bash-completion/completions/holdfast}
   - {src: completions/holdfastd.bash, dst: /usr/share/bash-completion/completions/holdfastd}

@@ -36,6 +36,9 @@ func CheckDataDir(s *config.Settings, logs *logging.Logger) error {
 		!s.Valid("HOLDFAST_DATA_DIR", "HOLDFAST_JOURNAL", "HOLDFAST_CLUSTER_MODE", "HOLDFAST_NODE", "HOLDFAST_MAX_CLUSTER_VERSION") {
 		return nil // s.Problems says why
 	}
+	if s.AwaitsStateDir() {
+		return nil
+	}
 	d.host.OpenDataDir = func(path string) (DataDir, uint64, error) {
 		dir := &readOnlyDataDir{path: path, checkEvents: new(s.NodeConfig()).CheckEvents}
 		if s.InUserState() {

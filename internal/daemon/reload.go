@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -37,7 +38,7 @@ func (d *Daemon) Reload() error {
 	needRestart = slices.DeleteFunc(needRestart, func(name string) bool { return !slices.Contains(config.Credentials, name) })
 	restartRepairs := err == nil && len(needRestart) > 0
 	if restartRepairs { // and certErr may be about files that a start would not read
-		err = errors.New("this change of " + strings.Join(needRestart, " and ") + " needs a restart")
+		err = fmt.Errorf("this change of %s %w", strings.Join(needRestart, " and "), ErrRestartNeeded)
 	}
 	err = errors.Join(err, certErr)
 	d.settingsNeedRestart.Store(restartRepairs)
@@ -57,7 +58,10 @@ func (d *Daemon) ReloadService(environmentChanged bool) error {
 	return err
 }
 
-var errEnvironmentChanged = errors.New("a variable for auth tokens, the cluster secret or TLS has changed in the service's environment, which needs a restart")
+// ErrRestartNeeded is part of the error of a reload if only a restart applies the change.
+var ErrRestartNeeded = errors.New("needs a restart")
+
+var errEnvironmentChanged = fmt.Errorf("a variable for auth tokens, the cluster secret or TLS has changed in the service's environment, which %w", ErrRestartNeeded)
 
 // startError returns why a start would refuse a reloaded configuration, or nil.
 func startError(fresh *config.Settings) error {

@@ -20,15 +20,14 @@ var (
 	variableNamePattern    = regexp.MustCompile(`^\w+$`)
 	embeddedSettingPattern = regexp.MustCompile(`\bHOLDFAST_\w+=`)
 	expansionPattern       = regexp.MustCompile("\\$[\\w{($]|[\\\\`]")
-
-	// InlineComment matches a comment after a value.
-	InlineComment = regexp.MustCompile(`[ \t]#.*`)
+	inlineCommentPattern   = regexp.MustCompile(`[ \t]#.*`)
 )
 
 // Assignment is one NAME=value of an env file.
 type Assignment struct {
 	Line, LastLine int // the first line is 1
 	Name, Value    string
+	WithComment    string // the value if its trailing comment were part of it; empty if there is none
 }
 
 // VariableName returns the name on the left side of an assignment.
@@ -67,6 +66,7 @@ func Parse(text string) (all []Assignment, err error) {
 		if a.Value, err = unquote(a.Name, value); err != nil {
 			return nil, fmt.Errorf("line %d: %w", a.Line, err)
 		}
+		a.WithComment = withComment(value)
 		a.LastLine = i + 1
 		all = append(all, a)
 	}
@@ -94,13 +94,25 @@ func openingQuote(text string) string {
 	return ""
 }
 
+// withComment returns Assignment.WithComment for the valid right side of an assignment.
+func withComment(text string) string {
+	if quote := openingQuote(text); quote != "" {
+		if inside, comment, _ := strings.Cut(parse.Trim(text)[1:], quote); comment != "" {
+			return parse.Trim(inside + parse.Trim(comment))
+		}
+	} else if inlineCommentPattern.MatchString(text) {
+		return parse.Trim(text)
+	}
+	return ""
+}
+
 // unquote returns the value on the right side of an assignment.
 func unquote(name, text string) (string, error) {
-	value, quote := InlineComment.ReplaceAllString(text, ""), openingQuote(text)
+	value, quote := inlineCommentPattern.ReplaceAllString(text, ""), openingQuote(text)
 	switch {
 	case quote != "":
 		inside, rest, closed := strings.Cut(parse.Trim(text)[1:], quote)
-		if !closed || parse.Trim(InlineComment.ReplaceAllString(rest, "")) != "" {
+		if !closed || parse.Trim(inlineCommentPattern.ReplaceAllString(rest, "")) != "" {
 			return "", errors.New("unbalanced quotes")
 		}
 		value = inside

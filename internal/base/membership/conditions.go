@@ -192,7 +192,7 @@ var (
 	// RestartNeeded does not fail Restart, because that is its repair.
 	RestartNeeded = &Condition{
 		Name: "restart needed", Fails: Healthy,
-		Advice: "run holdfastd check-service, and restart it; until then a revoked auth token may still work",
+		Advice: "check its settings with holdfastd --check-config, and restart it; until then a revoked auth token may still work",
 		describe: func(_ *Cluster, n Node) string {
 			return when(n.RestartNeeded, "needs a restart to apply its changed credentials")
 		},

@@ -20,6 +20,9 @@ func (s *Settings) readConfigFile(name string) sourceLayer {
 	}
 	data, err := textfile.Read(name, maxFileBytes)
 	if err != nil {
+		if s.sources.isServiceFile(name) {
+			err = adviseOnServiceFile(name, err)
+		}
 		s.addProblem("--config", "%w", err)
 		return l
 	}
@@ -43,6 +46,7 @@ func (s *Settings) readConfigFile(name string) sourceLayer {
 			s.addProblem(name, "line %d: not a setting; to continue HOLDFAST_PEERS over several lines, put its value in quotes", a.Line)
 		case suggestion != "":
 			s.addProblem(name, "line %d: unknown setting; %s", a.Line, s.advise(envPrefix+"_"+a.Name, suggestion))
+		case s.sources.isServiceFile(name): // checkServiceFile reports it
 		case upperCaseNamePattern.MatchString(a.Name):
 			s.addWarning(name, "line %d: ignored, because its name does not start with HOLDFAST_", a.Line)
 		default:

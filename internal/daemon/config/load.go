@@ -43,6 +43,7 @@ func Load(sources Sources) *Settings {
 		s.checkClientSettings(l)
 	}
 	s.checkOverrides(layers[1], layers[2])
+	s.checkServiceFile()
 	s.deriveDefaults()
 	s.checkRelations()
 	return s

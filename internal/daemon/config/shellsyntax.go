@@ -21,11 +21,6 @@ var (
 	sensitiveTextPattern = regexp.MustCompile(`(?s)^\w*(SECRET|TOKEN|TLS_KEY)|@|-----BEGIN `)
 )
 
-const (
-	literalSecretProblem = "the secret would be the literal text of a shell variable or command, which is easy to guess"
-	secretFileAdvice     = "use the secret itself, or name its file in %s_FILE"
-)
-
 // isOnlyExpansion reports whether a secret, or one of two cluster secrets, consists of what a shell would have replaced.
 func isOnlyExpansion(name, value string) bool {
 	parts := []string{value}
@@ -59,7 +54,8 @@ func (s *Settings) checkShellSyntax() {
 			continue
 		}
 		if st.isSecret() && isOnlyExpansion(st.name, st.rawText) {
-			s.refuseAtStart(st.name, "%s; "+secretFileAdvice, literalSecretProblem, st.name)
+			s.refuseAtStart(st.name, "the secret would be the literal text of a shell variable or command, which is easy to guess; "+
+				"use the secret itself, or name its file in %s_FILE", st.name)
 		} else if warning := shellSyntaxWarning(st.name, st.rawText, st.isSecret()); warning != "" {
 			s.addWarning(st.name, "%s", warning)
 		}

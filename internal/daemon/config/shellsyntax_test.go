@@ -6,57 +6,21 @@ import (
 	"testing"
 )
 
-func TestShellSyntaxInASystemdFile(t *testing.T) {
-	const token, cluster, refused = "HOLDFAST_AUTH_TOKEN=", "HOLDFAST_CLUSTER_SECRET=", "easy to guess; use the secret itself"
-	for _, c := range []struct{ content, problem, warning string }{
-		{cluster + "$(cat /etc/private)", refused, ""},
-		{cluster + `"$(cat "/etc/private")"`, refused, ""},
-		{cluster + "`cat /etc/private`", refused, ""},
-		{cluster + "$(</etc/private) # shared\r", refused, ""},
-		{cluster + `"${private}" #shared`, refused, ""},
-		{cluster + "private-horse-battery, ${OLD_SECRET}", refused, ""},
-		{token + "${TOKEN:-private}", refused, ""},
-		{token + "$private_k8s_token", refused, ""},
-		{token + "${{ secrets.private }}", refused, ""},
-		{token + "$K8SCLUSTERSECRET", refused, ""},
-		{token + "$$HOLDFASTSECRET", refused, ""},
-		{"\n" + token + " $LOCK_SERVER_TOKEN${private};", "line 2: HOLDFAST_AUTH_TOKEN: systemd expands no", ""},
+func TestOnlyExpansion(t *testing.T) {
+	for value, want := range map[string]bool{
+		"$(cat /etc/private)": true, "`cat /etc/private`": true, "private-horse-battery, ${OLD_SECRET}": true,
+		"${TOKEN:-private}": true, "$private_k8s_token": true, "${{ secrets.private }}": true,
+		"$K8SCLUSTERSECRET": true, "$$HOLDFASTSECRET": true, " $LOCK_SERVER_TOKEN${private};": true,
 
-		{token + "'${private_token}'", "", ""},
-		{token + "${private_token}\n" + token + "private-horse-battery", "", ""},
-		{token + "k7$Qm2-private", "", ""},
-		{token + "$k7Qm2x9private", "", ""},
-		{token + "$Qm#k7(private)", "", ""},
-		{token + "private-k7Qm2,$ab", "", ""},
-		{token + "$2b$12$private", "", ""},
-		{"OTHER=$(cat private)\nHOLDFAST_UNKNOWN=${private}", "", ""},
-		{"HOLDFAST_AUDIT_PREFIXES='$SYS/'", "", ""},
-		{`HOLDFAST_AUDIT_PREFIXES="jobs/*, {a},{b}#1"`, "", ""},
-
-		{token + "private-${STAGE}", "", "HOLDFAST_AUTH_TOKEN: the secret seems to include shell syntax"},
-		{cluster + "private-horse-battery # shared", "", "seems to include shell syntax"},
-		{cluster + "'private-horse-battery' #shared", "", "seems to include shell syntax"},
-		{"HOLDFAST_AUTH_TOKEN_FILE=$DIR/private", "", "its value is used literally: variables"},
-		{"HOLDFAST_PEERS=n1=http://me:$private@n1", "", "its value is used literally: variables"},
-		{"HOLDFAST_DATA_DIR=/var/lib/holdfast/$HOSTNAME", "", `line 1: HOLDFAST_DATA_DIR: "/var/lib/holdfast/$HOSTNAME" is used literally`},
-		{"HOLDFAST_DATA_DIR=~/data", "", "~ is not the home directory"},
-		{"HOLDFAST_DATA_DIR=/data;", "", "the semicolon"},
-		{"HOLDFAST_AUDIT_PREFIXES=jobs/ # billing", "", `"jobs/ # billing" is used literally: # starts a comment only`},
-		{"HOLDFAST_AUDIT_PREFIXES=jobs/{a,b}/", "", "braces"},
-		{`HOLDFAST_AUDIT_PREFIXES=a/,"b/"`, "", "the quotes"},
+		"k7$Qm2-private": false, "$k7Qm2x9private": false, "$Qm#k7(private)": false,
+		"$2b$12$private": false, "private-${STAGE}": false,
 	} {
-		file, err := ReadSystemdFile(writeTempFile(t, c.content+"\n"))
-		if err != nil {
-			t.Fatal(err)
+		if got := isOnlyExpansion("HOLDFAST_CLUSTER_SECRET", value); got != want {
+			t.Errorf("%q: got %t", value, got)
 		}
-		problem, warnings := fmt.Sprint(file.Problem), fmt.Sprint(file.Warnings)
-		if (file.Problem == nil) != (c.problem == "") || !strings.Contains(problem, c.problem) ||
-			(file.Warnings == nil) != (c.warning == "") || !strings.Contains(warnings, c.warning) {
-			t.Errorf("%q: problem %s, warnings %s", c.content, problem, warnings)
-		}
-		if strings.Contains(strings.ReplaceAll(problem+warnings, "/private/var/", ""), "private") { // macOS has its files there
-			t.Errorf("%q shows a secret: %s %s", c.content, problem, warnings)
-		}
+	}
+	if isOnlyExpansion("HOLDFAST_AUTH_TOKEN", "private-k7Qm2,$ab") {
+		t.Error("an auth token was split at its comma")
 	}
 }
 
@@ -79,6 +43,12 @@ func TestShellSyntaxInLoadedSettings(t *testing.T) {
 		{inFile("-n correct-horse-battery\n"), "seems to include shell syntax"},
 		{inFile(`correct-horse-battery\n`), "seems to include shell syntax"},
 		{"HOLDFAST_AUDIT_PREFIXES=$TEAM/", `"$TEAM/" is used literally`},
+		{"HOLDFAST_AUDIT_PREFIXES=jobs/ # billing", "# starts a comment only"},
+		{"HOLDFAST_AUDIT_PREFIXES=jobs/{a,b}/", "braces"},
+		{`HOLDFAST_AUDIT_PREFIXES=a/,"b/"`, "the quotes"},
+		{"HOLDFAST_DATA_DIR=~/data", "~ is not the home directory"},
+		{"HOLDFAST_DATA_DIR=/data;", "the semicolon"},
+		{"HOLDFAST_DATA_DIR=/me@$horse", "its value is used literally: variables"},
 		{`HOLDFAST_AUTH_TOKEN=k7$Qm2#horse'~;`, ""},
 	} {
 		s := loadEnv(t, c.variable)

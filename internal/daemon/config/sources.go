@@ -20,6 +20,8 @@ type Sources struct {
 	Systemd    bool  // the process is a systemd service
 	PrivateTmp bool  // its temporary directories are emptied when it stops
 
+	ServiceFile string // the settings file of holdfastd.service, if the process is that service or checks it
+
 	reloading  bool // for a node that is already running
 	configFile string
 	flags      map[string]string // flag values by variable name

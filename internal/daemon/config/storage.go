@@ -104,9 +104,10 @@ func (s *Settings) checkStorage() {
 }
 
 // checkAbandonedData refuses a configuration file that leads the service away from the locks in its own directory.
+// The service's own file may: its directory has always been the one in use.
 func (s *Settings) checkAbandonedData() {
 	own := serviceStateDir()
-	fromFile := strings.HasPrefix(s.lookup("HOLDFAST_DATA_DIR").source, sourceConfigPrefix)
+	fromFile := strings.HasPrefix(s.lookup("HOLDFAST_DATA_DIR").source, sourceConfigPrefix) && !s.sources.isServiceFile(s.sources.configFile)
 	if own == "" || !fromFile || resolvePath(own) == resolvePath(string(s.DataDir)) {
 		return
 	}

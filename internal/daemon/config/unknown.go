@@ -54,7 +54,7 @@ func (s *Settings) checkUnknownNames(l sourceLayer) {
 
 // checkClientSettings reports the clients' variables in the configuration file, which no client
 // reads. In the environment they may be meant for the CLI, so only a request for TLS is refused
-// there: systemd and Docker pass their env files that way, and plaintext would go unnoticed.
+// there: Docker passes its env files that way, and plaintext would go unnoticed.
 func (s *Settings) checkClientSettings(l sourceLayer) {
 	for _, name := range slices.Sorted(maps.Keys(l.values)) {
 		value := l.values[name]

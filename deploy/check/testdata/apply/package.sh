@@ -8,7 +8,7 @@ cd "$1"
 build=(env CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags "-s -w -X main.version=v$2")
 "${build[@]}" -o "$stage/holdfast" ./cmd/holdfast
 "${build[@]}" -o "$stage/holdfastd" ./cmd/server
-cp -r deploy/package/* deploy/systemd "$stage"
+cp -RL deploy/package/* deploy/systemd "$stage"
 cd "$stage"
 sed -i 's|/usr/local/bin/|/usr/bin/|' systemd/holdfastd.service
 mkdir man completions manual

@@ -124,10 +124,10 @@ install_systemd() {
     nsenter --target "$systemd" --mount --pid --wd="$PWD" "$here/service.sh"
 }
 
-install_verdicts() {
+install_upgrade() {
     overlay_system
     boot_systemd
-    nsenter --target "$systemd" --mount --pid --wd="$PWD" "$here/verdicts.sh"
+    nsenter --target "$systemd" --mount --pid --wd="$PWD" "$here/upgrade.sh"
 }
 
 install_deb() {

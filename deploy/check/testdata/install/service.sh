@@ -22,15 +22,10 @@ acquire() {
     curl -sL --noproxy '*' -o /dev/null -w '%{http_code}' -H "X-Holdfast-Auth: ${2:-}" -X POST "127.0.0.1:7621/v1/acquire?key=$1&lease=600&try=true"
 }
 
-# restart_with SETTINGS also ends the test unless check-service predicts the result. Stopping first keeps systemd from retrying with a file that is half written.
 restart_with() {
     systemctl stop holdfastd
     printf '%b' "$1" >"$env"
-    checked=0 started=0
-    holdfastd check-service 2>check.log || checked=$?
-    systemctl start holdfastd || started=2
-    if ((checked != started)); then cat check.log && exit 1; fi
-    return $started
+    systemctl start holdfastd
 }
 
 # override DIRECTIVES replaces a drop-in of the unit.
@@ -44,34 +39,37 @@ printf '[Service]\nStandardOutput=append:%s\n' "$log" >/etc/systemd/system/holdf
 dpkg --path-include='*' --no-triggers --install "${REPO:?}"/bin/release/*.deb
 
 rm -f /usr/bin/kill # as on a minimal system
-[[ $(holdfastd check-service) == valid && -z $(ls -A /var/lib/holdfast) ]]
+follow install --check-config
+[[ ! -e /var/lib/holdfast ]]
 
-: 'The journal survives an upgrade and a restart without the file.'
+: 'The journal survives an upgrade and a restart.'
 systemctl start holdfastd
 [[ $(acquire kept) == 200 ]]
 pid=$(systemctl show -P MainPID holdfastd)
 [[ $(stat -c %U "/proc/$pid") == holdfast ]]
-echo 'export HOLDFAST_UI=off' >>"$env"
 dpkg --path-include='*' --no-triggers --install "$REPO"/bin/release/*.deb 2>upgrade.log
-grep 'systemd would ignore this line' upgrade.log
-grep 'will not start' upgrade.log
-[[ $(systemctl show -P MainPID holdfastd) == "$pid" ]]
-rm "$env"
+[[ ! -s upgrade.log && $(systemctl show -P MainPID holdfastd) == "$pid" ]]
 systemctl restart holdfastd
 [[ $(acquire kept) == 409 ]]
 
-: 'A root-only file changes settings and other variables.'
+: 'The node says when its changed file needs a restart.'
 token=only-for-this-test
-install -m 600 /dev/null "$env"
-restart_with "HOLDFAST_AUTH_TOKEN=only-for-\\\\\nthis-test\nHOLDFAST_JOURNAL=interval\nGOMEMLIMIT=1GiB\n"
-[[ $(acquire kept) == 401 && $(acquire kept $token) == 409 ]]
-[[ $(grep -zcxE 'HOLDFAST_JOURNAL=interval|GOMEMLIMIT=1GiB' "/proc/$(systemctl show -P MainPID holdfastd)/environ") == 2 ]]
+echo "HOLDFAST_AUTH_TOKEN=$token" >"$env"
+if systemctl reload holdfastd; then exit 1; fi
+[[ $(systemctl show -P ExecReload holdfastd) == *status=3* && $(holdfast status || true) == *'needs a restart'* ]]
 
-: 'The service does not start if systemd would drop the auth token.'
-for before in 'export ' '\xef\xbb\xbf' 'A=\xe9\n' 'A="\n' '# \\\n'; do
-    : >"$log"
-    if restart_with "${before}HOLDFAST_AUTH_TOKEN=$token\n"; then exit 1; fi
-    grep "$env: line 1: systemd would" "$log"
+: 'The file may have export and comments, and its secrets stay out of the environment.'
+for before in 'export ' '\xef\xbb\xbf' '# \\\n'; do
+    restart_with "${before}HOLDFAST_AUTH_TOKEN=$token # shared\n"
+    [[ $(acquire kept) == 401 && $(acquire kept $token) == 409 ]]
+    if grep -z $token "/proc/$(systemctl show -P MainPID holdfastd)/environ"; then exit 1; fi
+done
+
+: 'A refused file fails the unit once, and the documented check predicts that.'
+for bad in "HOLDFAST_AUTH_TOKEN: $token" GOMEMLIMIT=1GiB HOLDFAST_AUTH_TOKEN_FILE=/etc/shadow; do
+    if restart_with "$bad\n"; then exit 1; fi
+    [[ $(systemctl show -P SubState holdfastd) == failed ]]
+    if follow install --check-config; then exit 1; fi
 done
 
 : 'A secret that only a shell would expand is refused, even in single quotes.'
@@ -80,58 +78,28 @@ literal='${LOCK_SERVER_TOKEN}'
 if restart_with "HOLDFAST_AUTH_TOKEN=$literal\n"; then exit 1; fi
 : >"$log"
 if restart_with "HOLDFAST_AUTH_TOKEN='$literal'\n"; then exit 1; fi
-for file in check.log "$log"; do grep 'easy to guess' "$file"; done
+grep 'easy to guess' "$log"
 
-: 'The check and the start explain the sandbox.'
+: 'The start explains the sandbox.'
 install -d -o holdfast /var/opt/holdfast /var/tmp/holdfast /run/user/holdfast
 if restart_with 'HOLDFAST_DATA_DIR=/var/opt/holdfast\n'; then exit 1; fi
-for file in check.log "$log"; do grep ReadWritePaths=/var/opt/holdfast "$file"; done
+grep ReadWritePaths=/var/opt/holdfast "$log"
 override ReadWritePaths=/var/opt/holdfast
 restart_with 'HOLDFAST_DATA_DIR=/var/opt/holdfast\n'
 like_home='HOLDFAST_DATA_DIR=/run/user/holdfast\nHOLDFAST_JOURNAL=off\n' # a journal in /run is refused
 if restart_with "$like_home"; then exit 1; fi
-for file in check.log "$log"; do grep 'ReadWritePaths=/run/user/holdfast and ProtectHome=read-only' "$file"; done
+grep 'ReadWritePaths=/run/user/holdfast and ProtectHome=read-only' "$log"
 override 'ReadWritePaths=/run/user/holdfast\nProtectHome=read-only'
 restart_with "$like_home"
 for volatile in /var/tmp/holdfast /run/user/holdfast; do
     : >"$log"
     if restart_with "HOLDFAST_DATA_DIR=$volatile\n"; then exit 1; fi
-    for file in check.log "$log"; do grep 'every restart would lose all locks' "$file"; done
+    grep 'every restart would lose all locks' "$log"
 done
-echo "$token" | install -m 644 /dev/stdin /var/tmp/token
-echo "$token" | install -m 600 /dev/stdin /etc/holdfast/root-only
-for bad in HOLDFAST_DATA_DIR=/var/tmp/holdfast/data HOLDFAST_AUTH_TOKEN_FILE={/var/tmp/token,/etc/holdfast/root-only} 'GOMEMLIMIT=1GiB # heap' \
-    HOLDFAST_DATA_DIR=/var/opt/missing/data HOLDFAST_HTTP_ADDR={127.0.0.1:443,10.9.9.9:7621}; do
-    if restart_with "HOLDFAST_ALLOW_ANONYMOUS=true\n$bad\n"; then exit 1; fi
-done
-
-: 'The check knows which ports the service can open.'
-systemd-run --unit other --service-type notify holdfastd --native-addr 7630 --http-addr 7631 --journal off
-if restart_with 'HOLDFAST_HTTP_ADDR=7631\n'; then exit 1; fi
-systemctl stop other
-for bounding in '' CapabilityBoundingSet=~CAP_SYS_ADMIN; do
-    override "AmbientCapabilities=CAP_NET_BIND_SERVICE\n$bounding"
-    if restart_with 'HOLDFAST_HTTP_ADDR=443\n'; then exit 1; fi
-done
-override 'AmbientCapabilities=CAP_NET_BIND_SERVICE\nCapabilityBoundingSet=CAP_NET_BIND_SERVICE'
-restart_with 'HOLDFAST_HTTP_ADDR=443\n'
-override 'AmbientCapabilities=cap_net_bind_service\nCapabilityBoundingSet=~'
-restart_with 'HOLDFAST_HTTP_ADDR=443\n'
-restart_with ''
-holdfastd check-service
-
-: 'The check follows drop-ins.'
-override 'Environment=\nStateDirectory='
-if restart_with ''; then exit 1; fi
-# shellcheck disable=SC2016 # for systemd
-override 'Environment="FLAGS=--data-dir %S/other"\nStateDirectory=other\nExecStart=\nExecStart=/usr/bin/holdfastd $FLAGS'
-restart_with 'HOLDFAST_DATA_DIR=/missing/data\n'
-eventually test -s /var/lib/other/journal
 override ''
 
 : 'The recipes for a cluster and for Raft mode work where the service already runs. The other two nodes run beside it.'
 restart_with ''
-chown :holdfast "$env" && chmod 640 "$env" # as packaged
 follow cluster /dev/urandom
 follow cluster chown
 block cluster HOLDFAST_PEERS= | sed 's/10.0.0.1:/127.0.0.1:/; s/10.0.0.2:762/127.0.0.1:763/; s/10.0.0.3:762/127.0.0.1:764/' >"$env"

@@ -112,7 +112,7 @@ func TestProcedureTurnASingleNodeIntoACluster(t *testing.T) {
 	}
 	existing.populateLocks(s.locks, "meanwhile/")
 
-	p.says("5. On the existing node, run", "check-service", "systemctl restart", "renames it to `journal.old`", "6. Wait", "can-stop")
+	p.says("5. On the existing node,", "check the settings", "systemctl restart", "renames it to `journal.old`", "6. Wait", "can-stop")
 	existing.checkService(p)
 	existing.run(p.code("systemctl restart"))
 	existing.run(p.code("can-stop"))

@@ -19,7 +19,7 @@ import (
 )
 
 // site is the installation that the manual assumes: machines named n1, n2 and so on, each with the
-// systemd service. It stands in for systemctl and apt, which deploy/check tests, and runs every
+// systemd service. It stands in for systemctl and dpkg, which deploy/check tests, and runs every
 // other command in a shell.
 type site struct {
 	t        *testing.T
@@ -202,9 +202,9 @@ func (m *machine) run(command string) (output string) {
 		m.restartService()
 	case "systemctl stop holdfastd":
 		m.stopService()
-	case "apt install ./holdfast_NEW_amd64.deb":
+	case "dpkg --install --force-confold holdfast_NEW_amd64.deb":
 		m.installed = currentVersion
-	case "apt install --allow-downgrades ./holdfast_OLD_amd64.deb":
+	case "dpkg --install --force-confold holdfast_OLD_amd64.deb":
 		m.installed = m.site.old
 	default:
 		var err error

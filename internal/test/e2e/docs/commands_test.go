@@ -43,9 +43,10 @@ var testedElsewhere = map[string]string{
 	"make demo":                      "deploy/check, TestDemo",
 	"make image":                     "deploy/check, TestImageWithoutConfiguration",
 	"make install":                   "deploy/check, TestInstall and TestSystemdUnit",
-	"holdfastd check-service && systemctl enable holdfastd && systemctl restart holdfastd": "deploy/check, TestInstall/systemd",
-	"systemctl stop holdfastd && rm -f /var/lib/holdfast/journal":                          "deploy/check, TestInstall/systemd",
-	"docker compose -f deploy/docker-compose.yml up -d --build":                            "deploy/check, TestComposeNeedsNoEnvironment",
+	`runuser -u holdfast -- env -i STATE_DIRECTORY=/var/lib/holdfast "$(command -v holdfastd)" --config /etc/holdfast/env --check-config`: "deploy/check, TestInstall/systemd",
+	"systemctl enable holdfastd && systemctl restart holdfastd":                                                                           "deploy/check, TestInstall/systemd",
+	"systemctl stop holdfastd && rm -f /var/lib/holdfast/journal":                                                                         "deploy/check, TestInstall/systemd",
+	"docker compose -f deploy/docker-compose.yml up -d --build":                                                                           "deploy/check, TestComposeNeedsNoEnvironment",
 }
 
 // codeBlock is one fenced code block of a page.

@@ -1,0 +1,150 @@
+#!/usr/bin/env bash
+# Upgrades installations of 0.3.0, whose unit has systemd read the settings, and rolls them back. Each one keeps its
+# authentication and its lock, or stops with the step to take. run.sh provides the namespaces and systemd.
+set -euxo pipefail
+env=/etc/holdfast/env log=/run/holdfastd.log unit=/etc/systemd/system/holdfastd.service
+old=holdfast-0.3.0.deb new=$(echo "${REPO:?}"/bin/release/*.deb)
+token=only-for-this-test
+auth=HOLDFAST_AUTH_TOKEN=$token
+trap 'cat install.log "$log"; systemctl status --no-pager holdfastd' ERR
+
+install_package() { dpkg --no-triggers --force-confold --install "$1" 2>&1 | sed '/^dpkg: warning: downgrading/d' >install.log; }
+
+acquire() {
+    curl -s --noproxy '*' -o /dev/null -w '%{http_code}' -H "X-Holdfast-Auth: $1" -X POST '127.0.0.1:7621/v1/acquire?key=kept&lease=600&try=true'
+}
+
+override() {
+    printf '[Service]\nStandardOutput=append:%s\n%b\n' "$log" "$1" >"$unit.d/override.conf" # there is no journald
+    systemctl daemon-reload
+}
+
+# given SETTINGS [DIRECTIVES] installs 0.3.0 with them.
+given() {
+    rm -f "$unit"
+    printf '%b\n' "$1" | install -g holdfast -m 640 /dev/stdin "$env"
+    install_package "$old"
+    override "${2:-}"
+}
+
+# serves restarts the service, which must have its lock and require its auth token.
+serves() {
+    systemctl restart holdfastd
+    [[ $(acquire '') == 401 && $(acquire "$token") == 409 ]]
+}
+
+upgrade_works() {
+    serves
+    install_package "$new"
+    if grep -i warning install.log; then exit 1; fi
+    serves
+}
+
+# upgrade_stops STEP: the installation leaves the node running and names the step, and so does the next start.
+upgrade_stops() {
+    systemctl restart holdfastd
+    pid=$(systemctl show -P MainPID holdfastd)
+    install_package "$new"
+    grep -F -- "$1" install.log
+    grep 'will not start' install.log
+    [[ $(systemctl show -P MainPID holdfastd) == "$pid" ]]
+    : >"$log"
+    if systemctl restart holdfastd; then exit 1; fi
+    grep -F -- "$1" "$log"
+    if grep only-for install.log "$log"; then exit 1; fi
+    [[ -e $unit || $(systemctl show -P SubState holdfastd) == failed ]] # 0.3.0's unit keeps trying
+}
+
+# rolls_back: after the step, both releases serve.
+rolls_back() {
+    sh /usr/share/holdfast/checkunit.sh /usr/bin/holdfastd >/dev/null
+    serves
+    install_package "$old"
+    serves
+}
+
+mkdir "$unit.d"
+install_package "$old"
+given "$auth"
+systemctl start holdfastd
+[[ $(acquire "$token") == 200 ]]
+
+: 'A plain file, with a drop-in that does not contradict it.'
+given "$auth\nHOLDFAST_MAX_LEASE = \"2h\"" 'Environment=GOMEMLIMIT=1GiB HOLDFAST_MAX_LEASE=2h "OTHER=a \\"b\\" %%n"'
+upgrade_works
+rolls_back
+
+: 'A file that only root can read.'
+given "$auth"
+chmod 600 "$env"
+upgrade_stops 'chgrp holdfast'
+grep -oP "run '\K[^']+" "$log" | sh -e
+rolls_back
+
+: 'No file.'
+given '' "Environment=$auth"
+rm "$env"
+upgrade_stops 'restore the file'
+grep -oP "run '\K[^']+" "$log" | sh -e
+rolls_back
+
+: 'Values that systemd reads differently.'
+given 'HOLDFAST_AUTH_TOKEN=only-for-\\\nthis-test'
+upgrade_stops 'write the value itself'
+given "HOLDFAST_AUTH_TOKEN='only-for-this' #test"
+upgrade_stops 'the comment could be part'
+given "$auth\nHOLDFAST_DATA_DIR=/var/lib/holdfast/a # data"
+upgrade_stops 'the comment could be part'
+
+: 'Another data directory, beside a journal in the default one.'
+given "$auth\nHOLDFAST_DATA_DIR=/var/lib/holdfast/b"
+systemctl restart holdfastd
+[[ $(acquire "$token") == 200 ]]
+upgrade_works
+
+: 'A variable that is not a setting.'
+given "$auth\nGOMEMLIMIT=1GiB"
+upgrade_stops 'move it to Environment='
+sed -i /GOMEMLIMIT/d "$env"
+override Environment=GOMEMLIMIT=1GiB
+rolls_back
+
+: 'A drop-in that the file has overridden, and a second file that overrides it.'
+given "$auth" "Environment=$auth-stale"
+upgrade_stops 'has another value for HOLDFAST_AUTH_TOKEN'
+echo "$auth" | install -m 600 /dev/stdin /etc/holdfast/secrets
+given "$auth-stale" EnvironmentFile=/etc/holdfast/secrets
+upgrade_stops 'has another value for HOLDFAST_AUTH_TOKEN'
+echo '# none' >"$env"
+rolls_back
+
+: 'Another command line: with flags, with a wrapper, and with a file of its own.'
+printf '#!/bin/sh\nexec /usr/bin/holdfastd "$@"\n' | install /dev/stdin /usr/local/bin/run-holdfastd
+echo HOLDFAST_MAX_LEASE=2h | install -m 644 /dev/stdin /etc/holdfast/other
+for command in '/usr/bin/holdfastd --max-lease 2h' /usr/local/bin/run-holdfastd '/usr/bin/holdfastd --config /etc/holdfast/other'; do
+    given "$auth" "Environment=\nExecStart=\nExecStart=$command"
+    upgrade_stops "pass it '--config $env'"
+    override "ExecStart=\nExecStart=${command% --config*} --config $env"
+    rolls_back
+done
+given "$auth" "EnvironmentFile=$env\nExecStart=\nExecStart=/usr/bin/holdfastd"
+upgrade_works
+
+: "A copy of 0.3.0's unit."
+given "$auth"
+cp /usr/lib/systemd/system/holdfastd.service "$unit"
+systemctl daemon-reload
+upgrade_stops "this release's unit"
+cp /usr/lib/systemd/system/holdfastd.service "$unit"
+systemctl daemon-reload
+rolls_back
+
+: 'A rollback with what only this release reads.'
+given "$auth"
+install_package "$new"
+echo "export $auth" >"$env"
+serves
+install_package "$old"
+grep 'will not start' install.log
+if systemctl restart holdfastd; then exit 1; fi
+systemctl stop holdfastd

@@ -1,0 +1,1 @@
+../../cmd/holdfast/internal/applycmd/checkunit.sh

@@ -1,0 +1,98 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+
+	"holdfast/internal/base/envfile"
+	"holdfast/internal/base/parse"
+	"holdfast/internal/base/textfile"
+)
+
+// The systemd service's file has stricter rules than any other --config file. An installation may have been set up for a
+// unit that passes it as EnvironmentFile=, where every line applies and overrides Environment=. So the node does not start
+// unless each line is in force, and has only one possible meaning.
+
+// isServiceFile reports whether name is the settings file of the service that this process is.
+func (src *Sources) isServiceFile(name string) bool {
+	return src.ServiceFile != "" && name != "" && resolvePath(name) == resolvePath(src.ServiceFile)
+}
+
+// AwaitsStateDir reports whether the data directory is in the service's state directory, which systemd has yet to create.
+func (s *Settings) AwaitsStateDir() bool {
+	own := serviceStateDir()
+	_, err := os.Lstat(own)
+	return s.sources.ServiceFile != "" && own != "" && errors.Is(err, os.ErrNotExist) && Within(string(s.DataDir), own)
+}
+
+// adviseOnServiceFile adds the step to take to an error from reading the service's file.
+func adviseOnServiceFile(name string, err error) error {
+	if errors.Is(err, os.ErrPermission) {
+		return fmt.Errorf("%w; the service's user must read it: run 'chgrp holdfast %[2]s %[3]s && chmod g+rX %[2]s %[3]s'", err, filepath.Dir(name), name)
+	}
+	return fmt.Errorf("%w; restore the file or, for a node without settings, run 'install -D -g holdfast -m 640 /dev/null %s'", err, name)
+}
+
+// checkServiceFile refuses the lines of the service's file that are not in force.
+func (s *Settings) checkServiceFile() {
+	name := s.sources.ServiceFile
+	if name == "" {
+		return
+	}
+	isConfig := s.sources.isServiceFile(s.sources.configFile)
+	all, err := readAssignments(name)
+	if err != nil && !isConfig && !errors.Is(err, os.ErrNotExist) { // otherwise readConfigFile reports it
+		s.refuseAtStart(name, "%v", err)
+	}
+	for i, a := range all {
+		if slices.ContainsFunc(all[i+1:], func(later envfile.Assignment) bool { return later.Name == a.Name }) {
+			continue
+		}
+		switch inEnvironment := parse.Trim(os.Getenv(a.Name)); {
+		case isValidWithComment(a):
+			s.refuseAtStart(name, "line %d: the comment could be part of %s, as it is for systemd; "+
+				"put the value that the node has used in single quotes, and the comment on its own line", a.Line, a.Name)
+		case inEnvironment == a.Value:
+		case inEnvironment != "":
+			s.refuseAtStart(name, "line %d: the service's environment has another value for %s; "+
+				"remove it there ('systemctl cat holdfastd' shows where), or remove this line", a.Line, a.Name)
+		case !envfile.HasPrefix(a.Name):
+			s.refuseAtStart(name, "line %d: not a setting; correct its name, or move it to Environment= with 'systemctl edit holdfastd'", a.Line)
+		case !isConfig:
+			s.refuseAtStart(name, "the node does not read this file, which sets %s; "+
+				"pass it '--config %s' in the ExecStart= that 'systemctl cat holdfastd' shows, with all settings in that file", a.Name, name)
+			return
+		}
+	}
+}
+
+// readAssignments reads the service's file.
+func readAssignments(name string) ([]envfile.Assignment, error) {
+	data, err := textfile.Read(name, maxFileBytes)
+	if err != nil {
+		return nil, adviseOnServiceFile(name, err)
+	}
+	return envfile.Parse(string(data))
+}
+
+// isValidWithComment reports whether a node could have run with a's trailing comment as part of the value.
+func isValidWithComment(a envfile.Assignment) bool {
+	if a.WithComment == "" {
+		return false
+	}
+	for _, st := range settingsOf(&Config{}) {
+		if a.Name != st.name && a.Name != st.name+"_FILE" {
+			continue
+		}
+		if a.Name != st.name || st.field.Type == reflect.TypeFor[path]() {
+			_, err := os.Stat(a.WithComment)
+			return err == nil
+		}
+		return st.load([]sourceLayer{{values: map[string]string{a.Name: a.WithComment}}}) == nil
+	}
+	return false
+}
