@@ -31,10 +31,13 @@ func (s *Settings) AwaitsStateDir() bool {
 
 // adviseOnServiceFile adds the step to take to an error from reading the service's file.
 func adviseOnServiceFile(name string, err error) error {
-	if errors.Is(err, os.ErrPermission) {
+	switch {
+	case errors.Is(err, os.ErrPermission):
 		return fmt.Errorf("%w; the service's user must read it: run 'chgrp holdfast %[2]s %[3]s && chmod g+rX %[2]s %[3]s'", err, filepath.Dir(name), name)
+	case errors.Is(err, os.ErrNotExist):
+		return fmt.Errorf("%w; restore the file or, for a node without settings, run 'install -D -g holdfast -m 640 /dev/null %s'", err, name)
 	}
-	return fmt.Errorf("%w; restore the file or, for a node without settings, run 'install -D -g holdfast -m 640 /dev/null %s'", err, name)
+	return fmt.Errorf("%w; make it a regular file with the node's settings", err)
 }
 
 // checkServiceFile refuses the lines of the service's file that are not in force.

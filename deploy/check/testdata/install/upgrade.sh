@@ -33,17 +33,26 @@ serves() {
     [[ $(acquire '') == 401 && $(acquire "$token") == 409 ]]
 }
 
+# predict checks a copy of the settings with the unpacked package, as holdfast apply does.
+predict() {
+    rm -rf /run/staged
+    cp -a /etc/holdfast /run/staged
+    sh /var/unpacked/usr/share/holdfast/checkunit.sh /var/unpacked/usr/bin/holdfastd /run/staged >/dev/null
+}
+
 upgrade_works() {
     serves
+    predict
     install_package "$new"
     if grep -i warning install.log; then exit 1; fi
     serves
 }
 
-# upgrade_stops STEP: the installation leaves the node running and names the step, and so does the next start.
+# upgrade_stops STEP: the prediction, the installation and the next start name the step. The node runs until that start.
 upgrade_stops() {
     systemctl restart holdfastd
     pid=$(systemctl show -P MainPID holdfastd)
+    [[ $(predict 2>&1 || echo "exit $?") == *"$1"*'exit 2' ]]
     install_package "$new"
     grep -F -- "$1" install.log
     grep 'will not start' install.log
@@ -64,6 +73,7 @@ rolls_back() {
 }
 
 mkdir "$unit.d"
+dpkg-deb --extract "$new" /var/unpacked
 install_package "$old"
 given "$auth"
 systemctl start holdfastd
@@ -117,6 +127,12 @@ given "$auth-stale" EnvironmentFile=/etc/holdfast/secrets
 upgrade_stops 'has another value for HOLDFAST_AUTH_TOKEN'
 echo '# none' >"$env"
 rolls_back
+
+: 'A drop-in that has replaced the file, which now applies too.'
+given HOLDFAST_MAX_LEASE=2h 'EnvironmentFile=\nEnvironmentFile=/etc/holdfast/secrets'
+install_package "$new"
+grep "does not keep the node from reading $env" install.log
+serves
 
 : 'Another command line: with flags, with a wrapper, and with a file of its own.'
 printf '#!/bin/sh\nexec /usr/bin/holdfastd "$@"\n' | install /dev/stdin /usr/local/bin/run-holdfastd
