@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -130,6 +131,46 @@ func TestSetupReplacesAMachine(t *testing.T) {
 			strings.Contains(env, "UI=off") != (name == "n1") {
 			t.Errorf("%s/env:\n%s", name, env)
 		}
+	}
+}
+
+func TestSetupUndoesARemoval(t *testing.T) {
+	for _, commands := range [][]string{
+		{"--remove n1", "--add n1=a.example"},
+		{"--remove n3", "--remove n2", "--add n3=fd00::3", "--add n2=10.0.0.2"},
+		{"--remove n2,n5", "--add n5=e n2=10.0.0.2"},
+	} {
+		dir, _ := newSetup(t, append(slices.Clone(setupNodes), "n4=d", "n5=e")...)
+		editFolder(t, dir, "echo HOLDFAST_UI=off | tee -a n1/env n2/env; edit s/:7620/:8620/ n2/env")
+		mustChangeFolder(t, dir, "--remove n4 --add n4=d") // puts the port in admin.env
+		before := readTree(t, dir)
+		for _, command := range commands {
+			mustChangeFolder(t, dir, command)
+		}
+		after := readTree(t, dir)
+		for path, file := range before {
+			if after[path].content != file.content {
+				t.Errorf("%q: %s has changed to\n%s", commands, path, after[path].content)
+			}
+		}
+	}
+}
+
+func TestSetupUndoesARemovalWithAnotherHost(t *testing.T) {
+	dir, _ := newSetup(t, setupNodes...)
+	mustChangeFolder(t, dir, "--remove n2 --add n4=d")
+	mustChangeFolder(t, dir, "--add n2=new.example")
+	verifyNode(t, dir+"/n2", "new.example")
+	if env := mustReadFile(t, dir+"/n4/env"); !strings.Contains(env, "a.example:7621,n2=https://new.example:7621,n3=") {
+		t.Error(env)
+	}
+}
+
+func TestApplyRefusesAnInvalidTokensFile(t *testing.T) {
+	dir, _ := newSetup(t, setupNodes...)
+	editFolder(t, dir, "edit s/scopes/scope/ tokens")
+	if o := runCLI(t.Context(), nil, "apply", dir, "--dry-run"); o.code != 125 || !strings.Contains(o.stderr, "tokens, line 1") || o.stdout != "" {
+		t.Errorf("%+v", o)
 	}
 }
 

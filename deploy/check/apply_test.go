@@ -34,6 +34,8 @@ func TestApply(t *testing.T) {
 		{"interruptions", "interruptions", "", 4},
 		{"failures", "failures", "", 3},
 		{"settings", "settings", "", 4},
+		{"clients", "clients", "", 4},
+		{"machines", "machines", "", 4},
 		{"priority", "priority", "", 4},
 	} {
 		t.Run(scenario.name, func(t *testing.T) {

@@ -38,7 +38,7 @@ second run on the same nodes ends the first.
 A node gets its env, and the files in /etc/holdfast that env names and DIR has.
 The steps come in this order:
 
- 1. Running nodes reload changed auth tokens, certificates and secrets.
+ 1. Running nodes reload changed auth tokens, and then certificates and secrets.
  2. Nodes that are down start. A blank machine under a known name starts once the
     others serve, and votes before the next step. In priority mode, a node starts
     only once its machine reaches the active node or, if there is none, once all
@@ -48,10 +48,12 @@ The steps come in this order:
  4. Nodes whose settings or program have changed restart, the active one last.
  5. Added nodes start, one at a time.
 
-A node's program validates its files before they are installed, and check-service
-runs afterwards; if that cannot check the unit, apply warns and goes on. While a
-node cannot be reached, the others get their auth tokens and certificates, and in
-Raft mode start if they are down, but none restarts.
+First each node's program validates its files, also with --dry-run. After each
+change, apply connects to both ports of the node as a client would, at the
+addresses in admin.env and the advertised ones. If that has stopped working, it
+restores the node and stops. Auth tokens reach the nodes also after a failure,
+and are never restored. While a node cannot be reached, the others get their auth
+tokens and certificates, and in Raft mode start if they are down, but none restarts.
 
 Exit codes: 0 the nodes match the folder, or --dry-run has a plan; 125 the change
 is refused, a node cannot be reached, or a step has failed.`,
@@ -68,13 +70,14 @@ is refused, a node cannot be reached, or a step has failed.`,
 				}
 			}
 			r.dial = func(host string) connection { return newSession(cmd.Context(), user, host) }
+			r.pingHere = func(addr string) *cli.PingResult { return pingFromHere(cmd.Context(), r.admin, addr) }
 			defer r.close()
 			cli.CatchSIGPIPE()
 			return r.apply(cmd.Context())
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&r.dryRun, "dry-run", false, "print the plan, and change nothing")
+	flags.BoolVar(&r.dryRun, "dry-run", false, "validate the files and print the plan, but change nothing")
 	flags.StringVar(&user, "user", "", "`login` on the nodes (default: that of your ssh configuration)")
 	flags.StringVar(&pkg, "package", "", "also install this .deb or .rpm `file`: on a new machine,\nor for an upgrade or a rollback")
 	flags.BoolVar(&r.state.RaiseVersion, "raise-cluster-version", false, "let the cluster version rise after an upgrade; a rollback\nthen loses all locks")
@@ -91,19 +94,26 @@ func (r *run) readFolder(dir string) (err error) {
 	if err == nil && !slices.Equal(parse.List(secret), r.state.Folder.Nodes[0].Secrets()) {
 		r.app.Warn("%s differs from the copies in the nodes' folders, and only those are installed", filepath.Join(dir, rollout.SecretFile))
 	}
-	if r.adminToken, err = clusterdir.ReadFile(dir, clusterdir.AdminTokenFile); err != nil {
+	if r.admin, err = clusterdir.ReadAdmin(dir); err != nil {
 		return err
 	}
-	return checkAdminToken(parse.Trim(r.adminToken), r.state.Folder.Nodes[0].Files[rollout.TokensFile])
+	tokens, found := r.state.Folder.Nodes[0].Files[rollout.TokensFile]
+	if !found {
+		return nil
+	}
+	return checkTokens(r.admin.Token, tokens)
 }
 
-// checkAdminToken refuses a tokens file that would lock apply out. The nodes report one that is invalid.
-func checkAdminToken(token, file string) error {
+// checkTokens refuses a tokens file that is invalid, or would lock apply out.
+func checkTokens(adminToken, file string) error {
 	tokens, err := auth.Parse([]byte(file))
-	isAdmin := func(t auth.Token) bool {
-		return t.Hash == auth.HashOf([]byte(token)) && t.Scope&auth.Operate == auth.Operate
+	if err != nil {
+		return fmt.Errorf("%s, %w; correct or delete that line", rollout.TokensFile, err)
 	}
-	if err == nil && auth.LooksGenerated(token) && !slices.ContainsFunc(tokens, isAdmin) {
+	isAdmin := func(t auth.Token) bool {
+		return t.Hash == auth.HashOf([]byte(adminToken)) && t.Scope&auth.Operate == auth.Operate
+	}
+	if auth.LooksGenerated(adminToken) && !slices.ContainsFunc(tokens, isAdmin) {
 		return fmt.Errorf("%s does not give the token in %s the scope operate; write a new one there with holdfast token", rollout.TokensFile, clusterdir.AdminTokenFile)
 	}
 	return nil

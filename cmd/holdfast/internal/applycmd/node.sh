@@ -6,18 +6,22 @@ umask 022
 # A request that has begun is completed, also if the connection ends.
 trap '' HUP PIPE
 etc=/etc/holdfast
-# Not in /run or /tmp, which may forbid the package's program to run.
 work=$(mktemp -d /var/lib/holdfast-apply.XXXXXX) || exit
-trap 'rm -rf "$work"' EXIT
+# A package is unpacked here, because /var, /run and /tmp may be mounted noexec.
+package=/usr/lib/${work##*/}
+# From a change until the node has passed its check, this has the files that it replaced, and what the check must find.
+undo=/run/holdfast-apply.undo
+trap 'rm -rf "$work" "$package"' EXIT
 mkdir "$work/in"
 
 decode() { printf %s "$1" | base64 -d; }
 encode() { base64 -w 0; }
 is() { if "$@" >/dev/null 2>&1; then echo true; else echo false; fi; }
+fail() { echo "$1" >&2 && false; }
 service_property() { systemctl show --value --property "$1" holdfastd; }
 
 # put NAME CONTENT appends to a file for the next action.
-put() { decode "$2" >>"$work/in/$(decode "$1")" || put_error="cannot write to $work"; }
+put() { decode "$2" >>"$work/in/$(decode "$1")" || put_error="cannot write to $work; free some space there"; }
 
 # run ACTION ARGUMENT... replies with one line: a marker, the exit code, the output and the errors.
 run() {
@@ -32,7 +36,7 @@ run() {
     fi
     (
         set -e
-        [ -z "${put_error:-}" ] || { echo "$put_error" >&2; false; }
+        [ -z "${put_error:-}" ] || fail "$put_error"
         "$@"
     ) </dev/null >out 2>err
     code=$?
@@ -43,21 +47,24 @@ run() {
 
 # claim ends every earlier run's access, so that two runs never stop two nodes at once.
 claim() {
-    for other in /var/lib/holdfast-apply.*; do [ "$other" = "$work" ] || rm -rf "$other"; done
+    for other in /var/lib/holdfast-apply.* /usr/lib/holdfast-apply.*; do [ "$other" = "$work" ] || rm -rf "$other"; done
 }
+
+# Since version 6, rpm refuses an unsigned package by default. This still verifies a signature that is there.
+run_rpm() { rpm --define '_pkgverify_level digest' "$@"; }
 
 # unpack_package extracts the package without installing it, so that its program can check the settings.
 unpack_package() {
     mv in/package.* .
     if [ -e package.deb ]; then
-        dpkg-deb --extract package.deb package
+        dpkg-deb --extract package.deb "$package"
     else
-        rpm --install --root "$work/package" --nodeps --noscripts package.rpm
+        run_rpm --install --root "$package" --nodeps --noscripts package.rpm
     fi
-    package/usr/bin/holdfastd --version
+    "$package/usr/bin/holdfastd" --version
 }
 
-is_package_installed() { cmp -s package/usr/bin/holdfastd "$(command -v holdfastd)"; }
+is_package_installed() { cmp -s "$package/usr/bin/holdfastd" "$(command -v holdfastd)"; }
 
 # highest_version PROGRAM prints the cluster version that it supports, or 0 if it does not exist.
 highest_version() {
@@ -71,57 +78,93 @@ is_pending() { is_running && [ "$(cat "/run/holdfast-apply.$1" 2>/dev/null)" = "
 is_running() { systemctl is-active --quiet holdfastd; }
 needs_restart() { is_pending restart || readlink "/proc/$(service_property MainPID)/exe" | grep -q ' (deleted)$'; }
 
-# has_data NAME DIR reports whether NAME is in DIR, or in the data directory of the machine's own settings.
-has_data() {
-    configured=$(sed -n 's/^HOLDFAST_DATA_DIR=//p' "$etc/env" | tr -d "\"'\r" | tail -n 1)
-    [ -e "$2/$1" ] || [ -e "${configured:-/var/lib/holdfast}/$1" ]
-}
-
-# report DATA_DIR prints the machine's state as JSON.
-report() {
-    service_property LoadState >/dev/null # fails without systemd
-    packaged=0
-    is_package_installed || packaged=$(highest_version package/usr/bin/holdfastd)
-    printf '{"Files": ['
+# list_files prints the files in /etc/holdfast as JSON.
+list_files() {
     comma=
+    printf '['
     for file in "$etc"/*; do
         [ -f "$file" ] || continue
         printf '%s{"Name": "%s", "Content": "%s"}' "$comma" "$(printf %s "${file##*/}" | encode)" "$(head -c 4M "$file" | encode)"
         comma=,
     done
-    echo "], \"HasLog\": $(is has_data raft-member "$1"), \"HasJournal\": $(is has_data journal "$1"),
+    echo ']'
+}
+
+# has_data NAME DIR DIR
+has_data() { [ -e "$2/$1" ] || [ -e "$3/$1" ]; }
+
+# report DATA_DIR DATA_DIR prints the machine's state as JSON.
+report() {
+    service_property LoadState >/dev/null || fail "apply needs systemd; see docs/running/production.md#with-ansible-or-without-systemd"
+    packaged=0
+    is_package_installed || packaged=$(highest_version "$package/usr/bin/holdfastd")
+    echo "{\"HasLog\": $(is has_data raft-member "$@"), \"HasJournal\": $(is has_data journal "$@"),
         \"Running\": $(is is_running), \"Enabled\": $(is systemctl is-enabled holdfastd),
-        \"NeedsReload\": $(is is_pending reload), \"NeedsRestart\": $(is needs_restart),
+        \"NeedsReload\": $(is is_pending reload), \"NeedsRestart\": $(is needs_restart), \"Expected\": \"$(cat "$undo/.expected" 2>/dev/null)\",
         \"Installed\": $(highest_version holdfastd), \"Packaged\": $packaged}"
 }
 
-# is_valid PROGRAM ENV checks those settings together with the staged files.
-is_valid() {
-    sed "s|$etc/|$work/staged/|g" "$2" >staged/env &&
-        "$1" check-env --config "$2" && env -i STATE_DIRECTORY=/var/lib/holdfast "$1" --config staged/env --check-config
-} >/dev/null 2>problems
-
-# validate ACTION checks the files that were put, with the program that will read them.
-validate() {
+# stage NAME... makes the directory staged what /etc/holdfast will be with those of the files that were put.
+stage() {
+    group=$(id -gn holdfast 2>/dev/null || id -gn) # a new machine gets the user with the package
     rm -rf staged
-    mkdir staged
-    [ ! -d "$etc" ] || cp -RL "$etc/." staged
-    cp -R in/. staged
-    program=$(command -v holdfastd || true)
-    # A mistake in the new settings must not hold back a revocation.
-    if [ "$1" = reload ] && is_valid "$program" "$etc/env"; then return; fi
-    [ ! -e package ] || program=$work/package/usr/bin/holdfastd
-    is_valid "$program" in/env || { sed -E "s#($work/)?(staged|in)/##g" problems >&2; false; }
+    install -d -m 750 -g "$group" staged
+    [ ! -d "$etc" ] || cp -RLp "$etc/." staged
+    for name; do install -m 640 -g "$group" "in/$name" staged; done
 }
+
+# systemd reads the settings of a program that has check-env, such as that of 0.3.0.
+has_check_env() { "$1" --help 2>/dev/null | grep -q check-env; }
+
+# check_files PROGRAM checks the staged files without regard to the unit.
+check_files() {
+    sed "s|$etc/|$work/staged/|g" staged/env >env &&
+        { ! has_check_env "$1" || "$1" check-env --config staged/env; } &&
+        env -i STATE_DIRECTORY=/var/lib/holdfast "$1" --config env --check-config
+}
+
+# check_start PROGRAM checks that the service would start with the staged files.
+check_start() {
+    if ! has_check_env "$1" && [ "$(service_property LoadState)" = loaded ]; then
+        sh in/.checkunit.sh "$1" "$work/staged" && return
+        [ $? = 1 ] || return # it cannot check the unit, and has said why
+    elif has_check_env "$1" && is_running && ! has_check_env holdfastd && "$1" check-env --config staged/env 2>&1 | grep . >&2; then
+        fail "after this rollback, systemd would read that line differently; rewrite it in the folder"
+        return
+    fi
+    check_files "$1"
+}
+
+# validate ACTION NAME... checks those of the files that were put, with the program that will read them. It prints the warnings.
+validate() {
+    action=$1 program=$(command -v holdfastd || true) check=check_files outdated=false
+    shift
+    stage "$@"
+    # A reload needs the folder's settings only if the machine's are invalid. A mistake in them must not hold back a revocation.
+    if [ "$action" = restart ] || ! check_files "$program" >/dev/null 2>problems; then
+        [ "$action" = reload ] || check=check_start
+        if [ "$action" = reload ]; then outdated=true && (cd in && cp -- * ../staged); fi
+        if [ -e "$package" ] && ! is_package_installed; then
+            [ -z "$program" ] || [ "$program" -ef /usr/bin/holdfastd ] || fail "$program would hide the program of the package; delete it, or leave out --package"
+            program=$package/usr/bin/holdfastd
+        fi
+        "$check" "$program" >/dev/null 2>problems || fail "$(show_problems)"
+    fi
+    show_problems
+}
+
+show_problems() { sed -E "s#($work/)?staged/##g" problems; }
 
 install_package() {
     mark_pending restart
-    if [ -e package.deb ]; then
-        dpkg --install --force-confold package.deb
+    if [ -e package.rpm ]; then
+        run_rpm --upgrade --oldpackage --replacepkgs package.rpm
+    elif findmnt --noheadings --output OPTIONS --target /var/lib/dpkg | grep -qw noexec; then
+        # dpkg runs the package's scripts there. No other process sees this mount.
+        unshare --mount sh -ec 'mount --bind "$0" "$0"; mount -o remount,bind,exec "$0"; dpkg --install --force-confold package.deb' /var/lib/dpkg
     else
-        rpm --upgrade --oldpackage --replacepkgs package.rpm
+        dpkg --install --force-confold package.deb
     fi
-    is_package_installed || { echo "$(command -v holdfastd) hides the program of the package" >&2; false; }
 }
 
 # copy_files DIR NAME... replaces files in /etc/holdfast, each atomically.
@@ -137,41 +180,38 @@ copy_files() {
     sync "$etc"
 }
 
-# restore ACTION puts back the files that were replaced since it has been pending.
-restore() {
-    for file in "/run/holdfast-apply.$1.backup"/*; do [ ! -e "$file" ] || copy_files "${file%/*}" "${file##*/}" || return; done
-}
-
-clear_pending() { rm -rf "/run/holdfast-apply.$1" "/run/holdfast-apply.$1.backup"; }
-
-# install_files ACTION WITH_PACKAGE NAME... installs those of the files that were put. ACTION must follow.
-# It prints a warning, if there is one.
+# install_files ACTION WITH_PACKAGE IS_URGENT NAME... installs those of the files that were put. ACTION must follow.
 install_files() {
-    action=$1 with_package=$2
-    shift 2
-    validate "$action"
-    is_pending "$action" || clear_pending "$action"
+    action=$1 with_package=$2 is_urgent=$3
+    shift 3
+    validate "$action" "$@"
+    [ "$outdated" = false ] || mark_pending restart
     [ "$with_package" = false ] || install_package >/dev/null
-    # It has the files that the running process has read, also after an interrupted run.
-    backup=/run/holdfast-apply.$action.backup
-    install -d -m 700 "$backup"
-    for name; do [ ! -e "$etc/$name" ] || [ -e "$backup/$name" ] || cp "$etc/$name" "$backup"; done
-    was_pending=$(is is_pending "$action")
+    is_running || rm -rf "$undo"/*
+    install -d -m 700 "$undo"
+    [ ! -s in/.expected ] || cp in/.expected "$undo"
+    if is_running && [ "$is_urgent" = false ]; then
+        # An interrupted run may have saved a file already. A reload changes only the comments in env.
+        for name; do [ ! -e "$etc/$name" ] || [ -e "$undo/$name" ] || [ "$action $name" = "reload env" ] || cp "$etc/$name" "$undo"; done
+    fi
     mark_pending "$action"
     copy_files in revision "$@"
-    # New settings follow with a restart, and the service is checked then.
-    cmp -s in/env "$etc/env" || return 0
-    verdict=0
-    holdfastd check-service >/dev/null 2>problems || verdict=$?
-    # With 1 it cannot check, as behind a wrapper script. The files are valid, and come back if the node refuses them.
-    if [ "$verdict" -le 1 ]; then
-        [ "$verdict" = 0 ] || cat problems
-        return
-    fi
-    cat problems >&2
-    restore "$action"
-    "$was_pending" || clear_pending "$action"
-    return 1
+}
+
+# confirm ends a change, unless its restart is still to come.
+confirm() { is_pending restart || rm -rf "$undo"; }
+
+# restore puts back the files that a change has replaced, and makes the node read them.
+restore() {
+    set -- "$undo"/*
+    [ -e "$1" ] || fail "It has no files to restore. If a new package is the cause, apply the previous one." || return
+    action=restart
+    if is_pending restart || { is_running && [ ! -e "$undo/env" ]; }; then action=reload; fi
+    for file; do copy_files "$undo" "${file##*/}" || return; done
+    systemctl "$action" holdfastd || needs_restart ||
+        fail "The node refuses its previous files too. If a new package is the cause, apply the previous one." || return
+    rm -rf "$undo" /run/holdfast-apply.reload
+    echo "The node is running with its previous files."
 }
 
 # A process that is older than its program or its settings reloads too, but cannot confirm that. Its restart follows.
@@ -179,40 +219,31 @@ reload() {
     if is_running && ! systemctl reload holdfastd; then
         # With 3, the node reports that its settings have changed since it started.
         if service_property ExecReload | grep -q 'status=3\b'; then mark_pending restart; fi
-        if ! needs_restart; then
-            show_log
-            restore reload
-            systemctl reload holdfastd
-            return 1
-        fi
+        needs_restart || undo_failure
         echo "the reload is not confirmed until the node has restarted"
     fi
-    clear_pending reload
+    rm -f /run/holdfast-apply.reload
 }
 
-# restart also starts. If that fails, a node that was running starts again with its previous files.
+# restart also starts.
 restart() {
-    was_running=$(is is_running)
     systemctl enable --quiet holdfastd
-    if systemctl restart holdfastd; then
-        clear_pending restart
-        return
-    fi
-    show_log
-    if "$was_running" && restore restart && systemctl restart holdfastd; then
-        echo "The node is running with its previous files." >&2
-    else
-        echo "The node is down. If a new package is the cause, apply the previous one." >&2
-    fi
-    return 1
+    systemctl restart holdfastd || undo_failure
 }
 
-show_log() { journalctl --unit holdfastd --lines 10 --output cat --quiet >&2 || true; }
+undo_failure() {
+    journalctl --unit holdfastd --lines 10 --output cat --quiet >&2 || true
+    restore >&2
+    false
+}
 
 stop() {
     copy_files in revision
     systemctl disable --quiet --now holdfastd
 }
 
-# cli ARGUMENT... runs holdfast with the auth token that was put.
-cli() { env -i PATH="$PATH" holdfast "$@" --auth-token-file in/admin.token; }
+# cli ARGUMENT... runs holdfast with the auth token that was put. A new machine has only that of the package.
+cli() { env -i PATH="$PATH:$package/usr/bin" holdfast "$@" --auth-token-file in/admin.token; }
+
+# is_loopback HOST
+is_loopback() { getent ahosts "$1" | grep -Eq '^(127\.|::1 )'; }

@@ -22,8 +22,8 @@ const basePathSetting = "HOLDFAST_BASE_PATH"
 // machine is a node's machine, as this run has it.
 type machine struct {
 	conn    connection
-	dataDir string
-	lost    error // why conn is unusable
+	dataDir string // that of the folder
+	lost    error  // why conn is unusable
 }
 
 // do runs a request, and returns its output if it succeeds.
@@ -40,6 +40,11 @@ func (m *machine) do(files map[string]string, args ...string) (string, error) {
 		return r.stdout, errors.New(cmp.Or(strings.TrimPrefix(r.stderr, "holdfast: "), fmt.Sprintf("%s has failed with exit code %d", args[0], r.code)))
 	}
 	return r.stdout, nil
+}
+
+func (m *machine) succeeds(args ...string) bool {
+	_, err := m.do(nil, args...)
+	return err == nil
 }
 
 // connect logs in to those of peers that are new to this run: one after the other, because ssh may ask questions.
@@ -99,26 +104,32 @@ func (r *run) observeMachines(peers rollout.Peers) error {
 	return nil
 }
 
-func (m *machine) report() rollout.Machine {
-	var report struct {
-		rollout.Machine
-		Files []struct{ Name, Content []byte }
-	}
-	text, err := m.do(nil, "report", m.dataDir)
-	if err == nil {
-		err = json.Unmarshal([]byte(text), &report)
-	}
-	if err != nil {
+func (m *machine) report() (report rollout.Machine) {
+	var list []struct{ Name, Content []byte }
+	if err := m.query(&list, "list_files"); err != nil {
 		return rollout.Machine{Unreachable: err.Error()}
 	}
 	files := map[string]string{}
-	for _, f := range report.Files {
+	for _, f := range list {
 		files[string(f.Name)] = string(f.Content)
 	}
 	report.Revision = files[revisionFile]
 	delete(files, revisionFile)
 	report.Config, _ = rollout.NewConfig(files) // the plan repairs invalid settings
-	return report.Machine
+	// A machine with locks in either directory is not blank.
+	if err := m.query(&report, "report", m.dataDir, report.Config.DataDir()); err != nil {
+		return rollout.Machine{Unreachable: err.Error()}
+	}
+	return report
+}
+
+// query decodes the JSON that a request prints.
+func (m *machine) query(result any, args ...string) error {
+	text, err := m.do(nil, args...)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal([]byte(text), result)
 }
 
 // observeCluster asks the running nodes for the status, until one reaches the active node. In priority
@@ -161,10 +172,16 @@ func (r *run) cliOn(config rollout.Config, node string, args ...string) (string,
 		urls = append(urls, peer.URL()+path.Join("/", config.Settings[basePathSetting]))
 	}
 	args = slices.Concat([]string{"cli"}, args, []string{"--http", strings.Join(urls, ",")})
-	for flag, setting := range map[string]string{"--tls-ca": "HOLDFAST_TLS_CA", "--tls-cert": "HOLDFAST_TLS_CERT", "--tls-key": "HOLDFAST_TLS_KEY"} {
-		if file := config.Settings[setting]; file != "" {
-			args = append(args, flag, file)
-		}
+	if file := config.Settings["HOLDFAST_TLS_CA"]; file != "" {
+		args = append(args, "--tls-ca", file)
 	}
-	return r.machines[node].do(map[string]string{clusterdir.AdminTokenFile: r.adminToken}, args...)
+	return r.machines[node].do(map[string]string{clusterdir.AdminTokenFile: r.admin.Token}, append(args, keyPairFlags(config)...)...)
+}
+
+// keyPairFlags make holdfast present a node's certificate.
+func keyPairFlags(config rollout.Config) []string {
+	if config.Settings["HOLDFAST_TLS_CERT"] == "" {
+		return nil
+	}
+	return []string{"--tls-cert", config.Settings["HOLDFAST_TLS_CERT"], "--tls-key", config.Settings["HOLDFAST_TLS_KEY"]}
 }

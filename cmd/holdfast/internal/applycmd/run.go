@@ -2,7 +2,9 @@ package applycmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,12 +23,13 @@ const (
 
 // run is one run of apply.
 type run struct {
-	app        *cli.App
-	dir        string
-	adminToken string
-	pkg        map[string]string // the package as a file of a request; nil if there is none
-	dryRun     bool
-	dial       func(host string) connection
+	app      *cli.App
+	dir      string
+	admin    clusterdir.Admin
+	pkg      map[string]string // the package as a file of a request; nil if there is none
+	dryRun   bool
+	dial     func(host string) connection
+	pingHere func(addr string) *cli.PingResult
 
 	state     rollout.State
 	machines  map[string]*machine
@@ -35,10 +38,12 @@ type run struct {
 	revision  string          // empty until the first change
 	done      map[string]bool // the completed steps, by identify
 	printed   map[string]bool // lines of progress
+	warned    map[string]bool
+	failure   error // once there is one, only urgent steps are taken
 }
 
 func newRun(a *cli.App) *run {
-	return &run{app: a, machines: map[string]*machine{}, done: map[string]bool{}, printed: map[string]bool{}}
+	return &run{app: a, machines: map[string]*machine{}, done: map[string]bool{}, printed: map[string]bool{}, warned: map[string]bool{}}
 }
 
 func (r *run) print(text string) {
@@ -51,6 +56,17 @@ func (r *run) progress(line string) {
 		r.print(line + "\n")
 	}
 	r.printed[line] = true
+}
+
+// warn prints each line of a node's warnings once.
+func (r *run) warn(node, warnings string) {
+	for line := range strings.Lines(warnings) {
+		line = node + ": " + strings.TrimPrefix(strings.TrimSpace(line), "holdfastd: ")
+		if !r.warned[line] {
+			r.app.Warn("%s", line)
+		}
+		r.warned[line] = true
+	}
 }
 
 func (r *run) close() {
@@ -73,31 +89,49 @@ func (r *run) plan() (rollout.Plan, error) {
 
 func (r *run) apply(ctx context.Context) error {
 	err := r.takeSteps(ctx)
-	if outdated := r.state.WithOutdatedTokens(); err != nil && len(outdated) > 0 {
+	err = errors.Join(r.failure, err)
+	if outdated := r.state.WithOutdatedTokens(); err != nil && len(outdated) > 0 && !r.dryRun {
 		return fmt.Errorf("%w\nThe folder's auth tokens are not in force on %s, where a revoked one still works", err, strings.Join(outdated, ", "))
 	}
 	return err
 }
 
-// takeSteps prints the plan, and then takes the first step of each new plan until none is left.
+// fail records that a step has failed, and keeps this run from repeating it.
+func (r *run) fail(step rollout.Step, err error) {
+	r.failure = errors.Join(r.failure, fmt.Errorf("%s %s: %w", step.Action, step.Node, err))
+	r.done[identify(step)] = true
+}
+
+// remaining returns the steps that this run may still take.
+func (r *run) remaining(plan rollout.Plan) []rollout.Step {
+	return slices.DeleteFunc(slices.Clone(plan.Steps), func(step rollout.Step) bool {
+		return r.failure != nil && (!step.Urgent || r.done[identify(step)])
+	})
+}
+
+// takeSteps validates and prints the plan, and then takes the first step of each new plan until none is left.
 func (r *run) takeSteps(ctx context.Context) error {
 	plan, err := r.plan()
 	if err != nil {
 		return err
 	}
-	if len(plan.Steps) > 0 {
-		r.print("Plan:\n" + rollout.List(plan.Steps) + "\n")
-	} else if plan.Unreached == nil {
+	r.validate(plan.Steps)
+	steps := r.remaining(plan)
+	if len(steps) > 0 {
+		r.print("Plan:\n" + rollout.List(steps) + "\n")
+	} else if plan.Unreached == nil && r.failure == nil {
 		r.print("Nothing to do: the nodes match the folder.\n")
 	}
 	if r.dryRun {
 		return plan.Unreached
 	}
-	for deadline := time.Now().Add(waitLimit); len(plan.Steps) > 0; {
-		awaited, err := r.take(plan.Steps[0], plan.Steps[1:])
+	for deadline := time.Now().Add(waitLimit); len(steps) > 0; steps = r.remaining(plan) {
+		awaited, err := r.take(steps[0], steps[1:])
 		switch {
+		case errors.Is(err, errSuperseded):
+			return err
 		case err != nil:
-			return fmt.Errorf("%s %s: %w", plan.Steps[0].Action, plan.Steps[0].Node, err)
+			r.fail(steps[0], err)
 		case awaited == "":
 			deadline = time.Now().Add(waitLimit)
 			clear(r.printed)
@@ -116,8 +150,13 @@ func (r *run) takeSteps(ctx context.Context) error {
 			return err
 		}
 	}
-	r.printStatus()
-	return plan.Unreached
+	if r.failure == nil {
+		r.printStatus()
+	}
+	if r.failure != nil || plan.Unreached != nil {
+		return plan.Unreached
+	}
+	return clusterdir.ForgetRemoved(r.dir)
 }
 
 func (r *run) printStatus() {

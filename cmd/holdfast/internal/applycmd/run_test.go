@@ -29,25 +29,32 @@ type lab struct {
 	nodes    map[string]*labNode
 	log      []string                     // the requests that change something or ask for consent
 	fault    func(entry string) (ok bool) // decides whether such a request succeeds
+	// network changes what a ping from a machine finds. Without a name, that is the operator's.
+	network func(place string, ping *cli.PingResult)
+	warning string // of every validation
 }
 
 type labNode struct {
-	lab     *lab
-	name    string
-	files   map[string]string
-	pending bool
-	stopped bool
-	lost    error
-	asked   bool // it has got the admin's token
+	lab      *lab
+	name     string
+	files    map[string]string
+	pending  bool
+	undo     map[string]string // the files that a change has replaced
+	expected string
+	stopped  bool
+	lost     error
+	asked    bool // it has got the admin's token
 }
 
 var labNames = []string{"a", "b", "c"}
 
 func newLab(t *testing.T) *lab {
 	l := &lab{t: t, dir: t.TempDir(), nodes: map[string]*labNode{}, fault: func(string) bool { return true }}
+	l.network = func(string, *cli.PingResult) {}
 	l.write("admin.token", "the-admin-token")
+	l.write("admin.env", "export HOLDFAST_ADDRS=a,b,c\n")
 	for _, name := range labNames {
-		env := "HOLDFAST_NODE=" + name + "\nHOLDFAST_PEERS=a=a,b=b,c=c\nHOLDFAST_CLUSTER_SECRET=secret\n"
+		env := "HOLDFAST_NODE=" + name + "\nHOLDFAST_PEERS=a=a,b=b,c=c\nHOLDFAST_CLUSTER_SECRET=secret\nHOLDFAST_NATIVE_ADDR=:7620\nHOLDFAST_HTTP_ADDR=:7621\n"
 		l.nodes[name] = &labNode{lab: l, name: name, files: map[string]string{"env": env}}
 		l.write(name+"/env", env+"HOLDFAST_UI=off\n")
 	}
@@ -69,6 +76,7 @@ func (l *lab) apply(options ...func(*run)) (output, log string) {
 	var out strings.Builder
 	r := newRun(cli.NewApp("", nil, &out, &out))
 	r.dial = func(host string) connection { return l.nodes[host] }
+	r.pingHere = func(addr string) *cli.PingResult { return l.ping("", addr) }
 	for _, option := range options {
 		option(r)
 	}
@@ -80,6 +88,16 @@ func (l *lab) apply(options ...func(*run)) (output, log string) {
 		fmt.Fprintln(&out, "ERROR", err)
 	}
 	return out.String(), strings.Join(l.log, ", ")
+}
+
+// ping reaches the node that is the host of addr, unless that is stopped, or its settings are wrong.
+func (l *lab) ping(place, addr string) *cli.PingResult {
+	result := &cli.PingResult{Addr: addr, Node: hostOf(addr)}
+	if n := l.nodes[result.Node]; n == nil || n.stopped || n.files["node.crt"] == "bad" || (strings.Contains(n.files["env"], "ADDR=7620") && place != n.name) {
+		result.Error = "refused"
+	}
+	l.network(place, result)
+	return result
 }
 
 func (n *labNode) close() {}
@@ -94,13 +112,28 @@ func (n *labNode) run(r request) (reply, error) {
 	switch r.args[0] {
 	case "true":
 		return reply{}, nil
-	case "report":
+	case "list_files":
 		var files []map[string][]byte
 		for name, content := range n.files {
 			files = append(files, map[string][]byte{"Name": []byte(name), "Content": []byte(content)})
 		}
-		return jsonReply(map[string]any{"Files": files, "Running": !n.stopped, "HasJournal": true, "Installed": 4, "NeedsRestart": n.pending})
+		return jsonReply(files)
+	case "report":
+		return jsonReply(map[string]any{"Running": !n.stopped, "HasJournal": true, "Installed": 4, "NeedsRestart": n.pending, "Expected": n.expected})
+	case "validate":
+		if r.args[1] == "restart" && strings.Contains(r.files["env"], "TYPO") {
+			return reply{code: 1, stderr: "unknown setting"}, nil
+		}
+		return reply{stdout: n.lab.warning}, nil
+	case "is_loopback":
+		return reply{code: strings.Compare(r.args[1], "127.0.0.1")}, nil
+	case "confirm":
+		n.undo, n.expected = nil, ""
+		return reply{}, nil
 	case "cli":
+		if r.args[1] == "ping" {
+			return jsonReply([]*cli.PingResult{n.lab.ping(n.name, r.args[3])})
+		}
 		n.asked = true
 		if r.args[1] == "status" && (n.lab.noStatus || (n.name == n.lab.isolated && n.stopped)) {
 			return reply{code: 125, stderr: "holdfast: not authorized"}, nil
@@ -125,12 +158,24 @@ func (n *labNode) run(r request) (reply, error) {
 	if !n.lab.fault(entry) {
 		return reply{code: 1, stderr: "the reason"}, nil
 	}
-	n.stopped = n.stopped && r.args[0] != "restart"
-	n.pending = (n.pending && r.args[0] != "restart") || r.args[0] == "install_files"
-	if r.args[0] == "install_files" {
-		for _, name := range append(r.args[3:], revisionFile) {
+	switch r.args[0] {
+	case "restart":
+		n.stopped, n.pending = false, false
+	case "stop":
+		n.stopped = true
+	case "restore":
+		maps.Copy(n.files, n.undo)
+		n.undo, n.expected = nil, ""
+	case "install_files":
+		n.pending = n.pending || r.args[1] == "restart"
+		n.expected, n.undo = r.files[".expected"], map[string]string{}
+		for _, name := range r.args[4:] {
+			if r.args[3] == "false" {
+				n.undo[name] = n.files[name]
+			}
 			n.files[name] = r.files[name]
 		}
+		n.files[revisionFile] = r.files[revisionFile]
 	}
 	return reply{}, nil
 }
@@ -156,12 +201,12 @@ func expect(t *testing.T, output, log, wantOutput, wantLog string) {
 func TestApplyThenNothing(t *testing.T) {
 	l := newLab(t)
 	output, log := l.apply(func(r *run) { r.dryRun = true })
-	expect(t, output, log, "Plan:\n  restart c: env (HOLDFAST_UI)\n", "")
+	expect(t, output, log, "Plan:\n  restart c: env (HOLDFAST_UI: (unset) -> off)\n", "")
 	if _, err := os.Stat(l.dir + "/revisions"); err == nil {
 		t.Error("a dry run has changed the folder")
 	}
 	output, log = l.apply()
-	expect(t, output, log, "\nrestart a: env (HOLDFAST_UI)\n", strings.Join([]string{claims, restartOf("c"), restartOf("b"), restartOf("a")}, ", "))
+	expect(t, output, log, "\nrestart a: env (HOLDFAST_UI: (unset) -> off)\n", strings.Join([]string{claims, restartOf("c"), restartOf("b"), restartOf("a")}, ", "))
 	output, log = l.apply()
 	expect(t, output, log, "Nothing to do", claims)
 	if folder, err := clusterdir.Read(l.dir); err != nil || !slices.Equal(folder.Revisions, []string{clusterdir.Formed, l.nodes["a"].files[revisionFile]}) {
@@ -256,7 +301,7 @@ func TestFailureNamesNodesWithOutdatedTokens(t *testing.T) {
 		l.write(name+"/env", l.nodes[name].files["env"])
 	}
 	l.fault = func(entry string) bool { return entry != "install_files b" }
-	if output, _ := l.apply(); !strings.Contains(output, "auth tokens are not in force on b, c,") {
+	if output, _ := l.apply(); !strings.Contains(output, "auth tokens are not in force on b, where") {
 		t.Error(output)
 	}
 }

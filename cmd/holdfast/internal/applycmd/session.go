@@ -19,16 +19,24 @@ import (
 //go:embed node.sh
 var nodeScript string
 
+//go:embed checkunit.sh
+var checkUnitScript string
+
 // remoteCommand becomes root, and then runs the frames on its input: a line with a size, and that many bytes of commands.
 const remoteCommand = `sh -c 'test "$(id -u)" = 0 || exec sudo -n sh -c "$0"; eval "$0"' 'while read -r size; do eval "$(head -c "$size")"; done'`
 
 const (
 	// requestTimeout allows for a passphrase, a package on a slow link, and a node that is slow to stop.
 	requestTimeout = 5 * time.Minute
-	maxReplyBytes  = 64 << 20
+	// shellTimeout is the time from the login to the first reply. A PAM module can take 25 s.
+	shellTimeout  = 30 * time.Second
+	maxReplyBytes = 64 << 20
 	// chunkBytes limits the memory of the shell on the node, which keeps several copies of a frame.
 	chunkBytes = 1 << 20
 )
+
+// marker precedes a reply.
+const marker = "holdfast-apply "
 
 var errSuperseded = errors.New("another run of holdfast apply has started, so this one ends")
 
@@ -57,29 +65,34 @@ type session struct {
 	stdin   io.WriteCloser
 	replies *bufio.Scanner
 	stderr  bytes.Buffer // valid once cmd has ended
-	prelude string       // precedes the first request
+	host    string
 	err     error
 }
 
+// newSession logs in.
 func newSession(ctx context.Context, user, host string) connection {
-	args := []string{"-T", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=5"}
-	if user != "" {
-		args = append(args, "-l", user)
-	}
 	ctx, cancel := context.WithCancel(ctx)
-	s := &session{cmd: exec.CommandContext(ctx, "ssh", append(args, "--", host, remoteCommand)...), cancel: cancel, prelude: frame(nodeScript)}
+	s := &session{cmd: exec.CommandContext(ctx, "ssh", append(sshArguments(ctx, user, host), remoteCommand)...), cancel: cancel, host: host}
 	s.cmd.Stderr = &s.stderr
 	s.cmd.WaitDelay = time.Second // a jump host's ssh, or a control master, can keep the pipes open
 	stdin, inErr := s.cmd.StdinPipe()
 	stdout, outErr := s.cmd.StdoutPipe()
 	if s.err = errors.Join(inErr, outErr, s.cmd.Start()); s.err != nil {
 		cancel()
+		s.err = fmt.Errorf("%w; install the OpenSSH client", s.err)
 		return s
 	}
 	context.AfterFunc(ctx, func() { _ = errors.Join(stdin.Close(), stdout.Close()) }) // ends a blocked run
 	s.stdin = stdin
 	s.replies = bufio.NewScanner(stdout)
 	s.replies.Buffer(nil, maxReplyBytes)
+	// A shell that reads this in place of remoteCommand has no size. It gets nothing else.
+	if size, err := s.exchange(frame(`echo "` + marker + `$size"`)); err == nil && size == "" {
+		s.close()
+		s.err = errShell
+	} else if err == nil {
+		_, _ = io.WriteString(stdin, frame(nodeScript)) // the first request reports a failure
+	}
 	return s
 }
 
@@ -87,7 +100,7 @@ func encode(text string) string { return "'" + base64.StdEncoding.EncodeToString
 
 // frame returns commands as remoteCommand reads them. With the braces, none runs if they are cut short.
 func frame(commands string) string {
-	commands = "{\n" + commands + "\n}"
+	commands = "{\n" + commands + "\n}\n"
 	return fmt.Sprintf("%d\n%s", len(commands), commands)
 }
 
@@ -108,29 +121,42 @@ func (r request) frames() string {
 }
 
 func (s *session) run(r request) (reply, error) {
+	text, err := s.exchange(r.frames())
+	if err != nil {
+		return reply{}, err
+	}
+	return parseReply(text)
+}
+
+// exchange sends input, and returns what follows the next marker.
+func (s *session) exchange(input string) (string, error) {
 	if s.err != nil {
-		return reply{}, s.err
+		return "", s.err
 	}
 	timer := time.AfterFunc(requestTimeout, s.cancel)
-	input := s.prelude + r.frames()
-	s.prelude = ""
+	timeout := fmt.Errorf("no response within %s; see whether ssh %s true ends, and whether the machine is overloaded", requestTimeout, s.host)
 	_, _ = io.WriteString(s.stdin, input) // if ssh has ended, its message says why
 	var lastLine string                   // of the login's own scripts, which may refuse it
 	for s.replies.Scan() {
-		lastLine = s.replies.Text()
-		if _, text, found := strings.Cut(lastLine, "holdfast-apply "); found {
+		line := strings.TrimSuffix(s.replies.Text(), "\r")
+		if _, text, found := strings.Cut(line, marker); found {
 			timer.Stop()
-			return parseReply(text)
+			return text, nil
+		}
+		if line == loggedIn {
+			timer.Reset(shellTimeout)
+			timeout = errShell
+		} else {
+			lastLine = line
 		}
 	}
 	inTime := timer.Stop()
 	s.close()
-	message := strings.Join(strings.Fields(s.stderr.String()+lastLine), " ")
-	s.err = errors.New(cmp.Or(message, "the connection has ended"))
-	if !inTime {
-		s.err = fmt.Errorf("no response within %s", requestTimeout)
+	s.err = timeout
+	if inTime {
+		s.err = withRemedy(cmp.Or(strings.Join(strings.Fields(s.stderr.String()+lastLine), " "), "the connection has ended"), s.host)
 	}
-	return reply{}, s.err
+	return "", s.err
 }
 
 func parseReply(text string) (reply, error) {

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -17,7 +16,19 @@ import (
 
 // identify tells apart the steps of one run: a node may restart twice, but with different settings.
 func identify(step rollout.Step) string {
-	return fmt.Sprint(step.Action, step.Node, step.Config.Files[rollout.EnvFile])
+	return fmt.Sprint(step.Action, step.Node, step.Urgent && step.Action == rollout.Reload, step.Config.Files[rollout.EnvFile])
+}
+
+// validate has the nodes check the files of all steps, and change nothing.
+func (r *run) validate(steps []rollout.Step) {
+	for _, step := range steps {
+		if !slices.Contains([]rollout.Action{rollout.Reload, rollout.Start, rollout.Restart}, step.Action) {
+			continue
+		}
+		if err := r.change(step, "", slices.Concat([]string{"validate", serviceAction(step)}, step.Files)...); err != nil {
+			r.fail(step, err)
+		}
+	}
 }
 
 // take takes a step, which the later ones follow. If it must be tried again, awaited says why.
@@ -44,7 +55,9 @@ func (r *run) take(step rollout.Step, later []rollout.Step) (awaited string, err
 			awaited = fmt.Sprintf("wait until %s can be removed (%v)", step.Node, err)
 		}
 	case step.Action == rollout.Stop:
-		err = r.change(step, "stop")
+		err = r.change(step, "", "stop")
+	case step.Action == rollout.Check:
+		err = r.check(step, r.expectation(step))
 	case step.StartsTogether:
 		err = r.startTogether(step, later)
 	default:
@@ -60,11 +73,11 @@ func (r *run) startTogether(step rollout.Step, later []rollout.Step) error {
 	steps := slices.DeleteFunc(slices.Clone(later), func(other rollout.Step) bool { return !other.StartsTogether })
 	for _, other := range steps {
 		r.progress(other.String())
-		if err := r.installFiles(other); err != nil {
+		if err := r.installFiles(other, r.expectation(other)); err != nil {
 			return fmt.Errorf("%s must start too: %w", other.Node, err)
 		}
 	}
-	if err := r.installFiles(step); err != nil {
+	if err := r.installFiles(step, r.expectation(step)); err != nil {
 		return err
 	}
 	steps = append(steps, step)
@@ -81,12 +94,16 @@ func (r *run) startTogether(step rollout.Step, later []rollout.Step) error {
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("%w\nStop the other nodes unless you can start it at once: they will serve without its locks", err)
 	}
-	return nil
+	for i, start := range steps {
+		errs[i] = r.check(start, r.expectation(start))
+	}
+	return errors.Join(errs...)
 }
 
-// install installs the files of a step, and makes the node read them.
+// install installs the files of a step, makes the node read them, and checks the result.
 func (r *run) install(step rollout.Step) (awaited string, err error) {
-	if err := r.installFiles(step); err != nil {
+	expected := r.expectation(step)
+	if err := r.installFiles(step, expected); err != nil {
 		return "", err
 	}
 	if awaited := r.askConsent(step); awaited != "" { // the installation has taken time
@@ -99,7 +116,10 @@ func (r *run) install(step rollout.Step) (awaited string, err error) {
 			return fmt.Sprintf("wait until the machine of %s reaches the active node (%v)", step.Node, err), nil
 		}
 	}
-	return "", r.change(step, serviceAction(step))
+	if err := r.change(step, "", serviceAction(step)); err != nil {
+		return "", err
+	}
+	return "", r.check(step, expected)
 }
 
 // serviceAction returns the action of node.sh that makes the node read the files of a step.
@@ -110,18 +130,17 @@ func serviceAction(step rollout.Step) string {
 	return "restart"
 }
 
-func (r *run) installFiles(step rollout.Step) error {
-	return r.change(step, slices.Concat([]string{"install_files", serviceAction(step), strconv.FormatBool(step.Package)}, step.Files)...)
+func (r *run) installFiles(step rollout.Step, expected reach) error {
+	args := []string{"install_files", serviceAction(step), strconv.FormatBool(step.Package), strconv.FormatBool(step.Urgent)}
+	return r.change(step, expected, append(args, step.Files...)...)
 }
 
-// change runs an action of node.sh with the files of a step, and passes on its warning.
-func (r *run) change(step rollout.Step, args ...string) error {
-	files := map[string]string{revisionFile: r.revision}
+// change runs an action of node.sh with the files of a step, and passes on its warnings.
+func (r *run) change(step rollout.Step, expected reach, args ...string) error {
+	files := map[string]string{revisionFile: r.revision, ".expected": string(expected), ".checkunit.sh": checkUnitScript}
 	maps.Copy(files, step.Config.Files)
-	warning, err := r.machines[step.Node].do(files, args...)
-	if err == nil && warning != "" {
-		r.app.Warn("%s: %s", step.Node, strings.TrimSpace(warning))
-	}
+	warnings, err := r.machines[step.Node].do(files, args...)
+	r.warn(step.Node, warnings)
 	return err
 }
 

@@ -20,6 +20,10 @@ import (
 // Files beside the nodes' folders.
 const (
 	AdminTokenFile = "admin.token"
+	AdminEnvFile   = "admin.env"
+	// RemovedDir has the folders of the nodes whose removal has not been applied, and OrderFile the list from before it.
+	RemovedDir = ".removed"
+	OrderFile  = RemovedDir + "/.order"
 	// RevisionsFile has a line for each run that has changed a node, and the line Formed.
 	RevisionsFile = "revisions"
 )
@@ -29,7 +33,7 @@ const Formed = "formed"
 
 // Read returns the nodes that the settings in dir list, with the files that those settings name.
 func Read(dir string) (f rollout.Folder, err error) {
-	nodes, err := findNodes(dir)
+	nodes, err := findNodes(dir, ".")
 	if err != nil {
 		return f, err
 	}
@@ -60,6 +64,19 @@ func Read(dir string) (f rollout.Folder, err error) {
 	return f, err
 }
 
+// ReadRemoved returns the nodes in RemovedDir, and the names in OrderFile.
+func ReadRemoved(dir string) (nodes map[string]rollout.Config, order []string, err error) {
+	text, err := ReadFile(dir, OrderFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil, nil
+	}
+	nodes, findErr := findNodes(dir, RemovedDir)
+	return nodes, strings.Fields(text), errors.Join(err, findErr)
+}
+
+// ForgetRemoved deletes RemovedDir, once the nodes match the folder.
+func ForgetRemoved(dir string) error { return os.RemoveAll(filepath.Join(dir, RemovedDir)) }
+
 // ReadFile returns the text of a file in dir.
 func ReadFile(dir string, path ...string) (string, error) {
 	text, err := textfile.Read(filepath.Join(dir, filepath.Join(path...)), auth.MaxFileBytes)
@@ -67,7 +84,8 @@ func ReadFile(dir string, path ...string) (string, error) {
 }
 
 // findNodes returns the folders whose settings are for a node of their name, and so not a backup such as n1.old.
-func findNodes(dir string) (map[string]rollout.Config, error) {
+func findNodes(root, subfolder string) (map[string]rollout.Config, error) {
+	dir := filepath.Join(root, subfolder)
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, fmt.Errorf("DIR must be a cluster's folder: %w", err)
@@ -87,7 +105,7 @@ func findNodes(dir string) (map[string]rollout.Config, error) {
 			return nil, fmt.Errorf("%s: %w", filepath.Join(dir, name, rollout.EnvFile), err)
 		}
 		if node.Name() == name {
-			if err := addFiles(dir, node); err != nil {
+			if err := addFiles(root, subfolder, node); err != nil {
 				return nil, err
 			}
 			nodes[name] = node
@@ -97,10 +115,10 @@ func findNodes(dir string) (map[string]rollout.Config, error) {
 }
 
 // addFiles reads the files in /etc/holdfast that the settings name. One that the folder lacks is left to the machine.
-func addFiles(dir string, node rollout.Config) error {
+func addFiles(dir, subfolder string, node rollout.Config) error {
 	for setting := range node.Settings {
 		name := node.FileOf(setting)
-		path := filepath.Join(node.Name(), name)
+		path := filepath.Join(subfolder, node.Name(), name)
 		switch name {
 		case "":
 			continue

@@ -123,14 +123,37 @@ func (c Config) withFile(name, content string) Config {
 // Name returns the node's name.
 func (c Config) Name() string { return c.Settings[NodeSetting] }
 
+// Self returns the node's entry in its own list, if it has one.
+func (c Config) Self() Peer {
+	if i := c.Peers.Index(c.Name()); i >= 0 {
+		return c.Peers[i]
+	}
+	return Peer{}
+}
+
 // Mode returns the cluster mode.
 func (c Config) Mode() string {
 	return strings.ToLower(cmp.Or(c.Settings["HOLDFAST_CLUSTER_MODE"], "priority"))
 }
 
-// DataDir returns the data directory of the service.
+// DataDir returns the data directory of the service, also if another line of env is damaged.
 func (c Config) DataDir() string {
-	return path.Clean(cmp.Or(c.Settings["HOLDFAST_DATA_DIR"], "/var/lib/holdfast"))
+	settings := c.Settings
+	if settings == nil {
+		settings = ValidLines(c.Files[EnvFile])
+	}
+	return path.Clean(cmp.Or(settings["HOLDFAST_DATA_DIR"], "/var/lib/holdfast"))
+}
+
+// ValidLines returns the variables of those lines of an env file that are valid on their own.
+func ValidLines(text string) map[string]string {
+	values := map[string]string{}
+	for line := range strings.Lines(text) {
+		if all, _ := envfile.Parse(line); len(all) == 1 {
+			values[all[0].Name] = all[0].Value
+		}
+	}
+	return values
 }
 
 // FileOf returns the name of the file in /etc/holdfast that a setting refers to, or "".
@@ -139,6 +162,11 @@ func (c Config) FileOf(setting string) string {
 		return name
 	}
 	return ""
+}
+
+// hasTokensIn reports whether the named file has auth tokens.
+func (c Config) hasTokensIn(name string) bool {
+	return name == c.FileOf("HOLDFAST_TOKENS_FILE") || name == c.FileOf("HOLDFAST_AUTH_TOKEN_FILE")
 }
 
 func (c Config) secretFile() string {

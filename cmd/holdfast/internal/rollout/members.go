@@ -10,11 +10,11 @@ const minVoters = 3
 
 // memberChange is how the nodes that the folder does not list will leave.
 type memberChange struct {
-	dead, live []string
+	leaveFirst, leaveLast []string // before and after the others are repaired
 	// interim are the nodes until then. They list those that have not left, or both sides would refuse each other.
 	interim []Config
-	// rollsFirst is set if the new nodes must join before any can leave.
-	rollsFirst bool
+	// growsFirst is set if the new nodes must join before any can leave.
+	growsFirst bool
 }
 
 // currentPeers returns the list of the active node, or else of the first node with locks, or else of the folder.
@@ -58,9 +58,9 @@ func (p *planner) newMemberChange() (c memberChange, err error) {
 	for _, name := range p.leaverNames() {
 		m, _ := p.leaverMachine(name)
 		if m.Running || p.View.node(name).Alive {
-			c.live = append(c.live, name)
+			c.leaveLast = append(c.leaveLast, name)
 		} else {
-			c.dead = append(c.dead, name)
+			c.leaveFirst = append(c.leaveFirst, name)
 		}
 		if p.formed && (p.View == nil || (p.isMember(name) && (p.IsRaft() || m.Running))) {
 			staying = append(staying, name)
@@ -82,7 +82,8 @@ func (p *planner) newMemberChange() (c memberChange, err error) {
 		c.interim = slices.DeleteFunc(c.interim, func(want Config) bool { return !members.Has(want.Name()) && !p.Machines[want.Name()].Running })
 		return c, nil
 	}
-	c.rollsFirst = true
+	c.growsFirst = true
+	c.leaveFirst, c.leaveLast = nil, slices.Concat(c.leaveFirst, c.leaveLast)
 	for _, name := range staying {
 		m, found := p.leaverMachine(name)
 		if !found {

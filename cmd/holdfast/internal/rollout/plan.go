@@ -38,10 +38,10 @@ func (s *State) plan() (Plan, error) {
 	if err := s.check(); err != nil {
 		return Plan{}, err
 	}
-	p := &planner{State: *s, version: s.clusterVersion(), formed: s.hasFormed(), leavers: s.Leavers()}
-	p.Machines = maps.Clone(s.Machines)
 	unreached := s.unreached()
-	if err := p.addSteps(unreached == nil); err != nil {
+	p := &planner{State: *s, version: s.clusterVersion(), formed: s.hasFormed(), allReached: unreached == nil, leavers: s.Leavers()}
+	p.Machines = maps.Clone(s.Machines)
+	if err := p.addSteps(); err != nil {
 		return Plan{}, err
 	}
 	return Plan{p.steps, unreached}, nil
@@ -64,7 +64,7 @@ func (s *State) unreached() (err error) {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%w\nNo node is restarted meanwhile. Apply the folder again when all are back, or see docs/running/production.md#replace-add-or-remove-a-node", err)
+		return fmt.Errorf("%w\nNo node is restarted until all can be reached", err)
 	}
 	return nil
 }
@@ -89,24 +89,16 @@ func (s *State) clusterVersion() (version int) {
 // planner builds a plan. Its Machines are as they will be after its steps.
 type planner struct {
 	State
-	version int
-	formed  bool
-	leavers Peers
-	steps   []Step
+	version            int
+	formed, allReached bool
+	leavers            Peers
+	steps              []Step
 }
 
-func (p *planner) addSteps(allReached bool) error {
-	// Auth tokens come first, because a revocation must not wait for anything.
-	for _, want := range p.Folder.Nodes {
-		p.reload(want, allReached)
-	}
-	if tokens, found := p.Folder.Nodes[0].Files[TokensFile]; found {
-		for _, leaver := range p.leavers {
-			if m, _ := p.leaverMachine(leaver.Name); m.Running {
-				p.reload(m.Config.withFile(TokensFile, tokens), allReached)
-			}
-		}
-	}
+// addSteps has the order that the help of apply describes.
+func (p *planner) addSteps() error {
+	p.reloadTokens()
+	p.reloadOtherFiles()
 	if p.Split {
 		p.add(Step{Action: Wait, Node: "the nodes", Detail: "to reach each other: more than one is active"})
 		return nil
@@ -115,34 +107,20 @@ func (p *planner) addSteps(allReached bool) error {
 	if err != nil {
 		return err
 	}
-	for _, want := range change.interim {
-		m := p.Machines[want.Name()]
-		// In priority mode, a node that starts during a partition can become a second active node.
-		if m.Unreachable == "" && !m.Running && (allReached || (p.IsRaft() && m.HasLog)) && !(p.formed && m.isBlank()) {
-			p.install(Start, want)
-		}
-	}
-	if !allReached {
+	p.startStopped(change.interim)
+	if !p.allReached {
 		return nil
-	}
-	if !p.formed {
-		p.roll(p.Folder.Nodes)
 	}
 	if p.View == nil {
 		p.add(Step{Action: Wait, Node: "a node", Detail: "to become active"})
 	}
-	if !change.rollsFirst {
-		p.retire(change.dead)
-	}
+	p.retire(change.leaveFirst)
 	p.repair(change.interim)
-	if change.rollsFirst {
-		p.roll(change.interim)
-		p.join(change.interim)
-		p.retire(change.dead)
+	if change.growsFirst {
+		p.update(change.interim)
 	}
-	p.retire(change.live)
-	p.roll(p.Folder.Nodes)
-	p.join(p.Folder.Nodes)
+	p.retire(change.leaveLast)
+	p.update(p.Folder.Nodes)
 	return nil
 }
 
@@ -157,25 +135,70 @@ func (p *planner) held(want Config) Config {
 	return want.With(holdSetting, strconv.Itoa(p.version))
 }
 
-// reload plans the changes that need no restart.
-func (p *planner) reload(want Config, allReached bool) {
-	m := p.Machines[want.Name()]
-	if m.Unreachable != "" || m.isBlank() || (!m.Running && allReached) {
-		return
+// takesReloads reports whether the machine gets files without a start or a restart.
+func (p *planner) takesReloads(m Machine) bool {
+	return m.Unreachable == "" && !m.isBlank() && (m.Running || !p.allReached)
+}
+
+// reloadTokens gives every node its auth tokens, and nothing else: a revocation must not wait for, or fail with, another change.
+func (p *planner) reloadTokens() {
+	nodes := slices.Clone(p.Folder.Nodes)
+	if tokens, found := nodes[0].Files[TokensFile]; found {
+		for _, leaver := range p.leavers {
+			if m, _ := p.leaverMachine(leaver.Name); m.Running {
+				nodes = append(nodes, m.Config.withFile(TokensFile, tokens))
+			}
+		}
 	}
-	want = p.held(want)
-	files := slices.DeleteFunc(changedFiles(m.Config, want), func(name string) bool {
-		// The next step of a rotation would cut off a node that has missed this one.
-		return (name == EnvFile && !maps.Equal(m.Config.Settings, want.Settings)) || (name == want.secretFile() && !allReached)
-	})
-	if len(files) == 0 && !m.NeedsReload {
-		return
+	for _, want := range nodes {
+		m := p.Machines[want.Name()]
+		files := slices.DeleteFunc(changedFiles(m.Config, want), func(name string) bool { return !want.hasTokensIn(name) })
+		if p.takesReloads(m) && (len(files) > 0 || m.NeedsReload) {
+			p.reload(Step{Config: want, Files: files, Urgent: true})
+		}
 	}
-	p.add(Step{Action: Reload, Node: want.Name(), Config: want, Files: files, Detail: joinNames(describeFiles(m.Config, want, files))})
-	for _, name := range files {
-		m.Config = m.Config.withFile(name, want.Files[name])
+}
+
+// reloadOtherFiles plans the remaining changes that need no restart, and the checks that an earlier run has not completed.
+func (p *planner) reloadOtherFiles() {
+	for _, want := range p.Folder.Nodes {
+		m, held := p.Machines[want.Name()], p.held(want)
+		files := slices.DeleteFunc(changedFiles(m.Config, held), func(name string) bool {
+			// The next step of a rotation would cut off a node that has missed this one.
+			return (name == EnvFile && !maps.Equal(m.Config.Settings, held.Settings)) || (name == want.secretFile() && !p.allReached)
+		})
+		switch {
+		case p.takesReloads(m) && len(files) > 0:
+			p.reload(Step{Config: held, Files: files})
+		case m.Running && m.Expected != "" && !p.needsRestart(want):
+			p.add(Step{Action: Check, Node: want.Name(), Config: held})
+		}
 	}
-	p.Machines[want.Name()] = m
+}
+
+func (p *planner) reload(step Step) {
+	step.Action, step.Node = Reload, step.Config.Name()
+	m := p.Machines[step.Node]
+	step.Detail = joinNames(describeFiles(m.Config, step.Config, step.Files))
+	p.add(step)
+	for _, name := range step.Files {
+		m.Config = m.Config.withFile(name, step.Config.Files[name])
+	}
+	p.Machines[step.Node] = m
+}
+
+// startStopped plans what need not wait for an active node: the starts of nodes with locks, and every step of a new cluster.
+func (p *planner) startStopped(nodes []Config) {
+	for _, want := range nodes {
+		m := p.Machines[want.Name()]
+		switch {
+		case !p.allReached && !(p.IsRaft() && m.HasLog): // in priority mode, a start during a partition can give a second active node
+		case !m.Running && !(p.formed && m.isBlank()):
+			p.install(Start, want)
+		case !p.formed && p.needsRestart(want):
+			p.install(Restart, want)
+		}
+	}
 }
 
 // install plans a start or a restart with the files of want, and the package.
@@ -184,6 +207,7 @@ func (p *planner) install(action Action, want Config) {
 	want = p.held(want)
 	step := Step{Action: action, Node: want.Name(), Config: want, Files: changedFiles(m.Config, want), Package: m.Packaged != 0}
 	step.NeedsConsent = m.Running && p.formed
+	step.Urgent = action == Start && m.HasLog && p.View == nil
 	if action == Start && p.formed && !p.IsRaft() {
 		step.MustReachActive = p.View != nil || m.isBlank()
 		step.StartsTogether = !step.MustReachActive
@@ -218,11 +242,16 @@ func (p *planner) repair(nodes []Config) {
 			p.add(Step{Action: Wait, Node: want.Name(), Detail: "to join the cluster"})
 		}
 	}
-	p.join(slices.DeleteFunc(slices.Clone(nodes), func(want Config) bool { return !p.isMember(want.Name()) }))
+	for _, want := range nodes {
+		if !p.Machines[want.Name()].Running && p.isMember(want.Name()) {
+			p.install(Start, want)
+		}
+	}
 }
 
-// roll restarts the nodes that need it, from the last in the list to the first, and the active one last.
-func (p *planner) roll(nodes []Config) {
+// update restarts the nodes that need it, from the last in the list to the first, and the active one last.
+// Then it starts the new ones.
+func (p *planner) update(nodes []Config) {
 	for _, active := range []bool{false, true} {
 		for _, want := range slices.Backward(nodes) {
 			if p.needsRestart(want) && active == (p.View != nil && p.View.Active == want.Name()) {
@@ -230,10 +259,6 @@ func (p *planner) roll(nodes []Config) {
 			}
 		}
 	}
-}
-
-// join starts the blank machines among nodes.
-func (p *planner) join(nodes []Config) {
 	for _, want := range nodes {
 		if !p.Machines[want.Name()].Running {
 			p.install(Start, want)

@@ -28,11 +28,18 @@ func TestPlans(t *testing.T) {
 			c.forget()
 			c.machine("*", func(m *Machine) { m.HasLog, m.Revision = false, "" })
 			c.list("c b a")
-		}, "restart a, restart b, restart c, wait a node"},
+		}, "restart c, restart b, restart a, wait a node"},
 		{"a new cluster with a machine missing", three, func(c *cluster) { c.wipe(three); c.forget(); c.cutOff("c") }, "fail c"},
 
 		{"tokens", three, (*cluster).revoke, "reload a[tokens], reload b[tokens], reload c[tokens]"},
 		{"a reload that has not happened", three, func(c *cluster) { c.machine("b", func(m *Machine) { m.NeedsReload = true }) }, "reload b[]"},
+		{"all tokens come before other files", three, func(c *cluster) { c.revoke(); c.write(SecretFile, "old,new"); c.install("b") },
+			"reload a[tokens], reload c[tokens], reload a[cluster-secret], reload c[cluster-secret]"},
+		{"a check that has not happened", three, func(c *cluster) {
+			setting(c)
+			c.install("c")
+			c.machine("b c", func(m *Machine) { m.Expected = "3333" })
+		}, "check c, restart b?, restart a?"},
 		{"a comment", three, func(c *cluster) {
 			c.Folder.Nodes[1] = c.Folder.Nodes[1].withFile(EnvFile, "# Note\n"+c.Folder.Nodes[1].Files[EnvFile])
 		}, "reload b[env]"},
@@ -253,13 +260,27 @@ func TestCAChangesInSteps(t *testing.T) {
 	}
 }
 
-func TestStepsShowNoValues(t *testing.T) {
-	c := newCluster(three)
-	c.set("HOLDFAST_AUTH_TOKEN", "hunter2")
-	c.write(SecretFile, "old,hunter2")
-	plan, err := NewPlan(c.State)
-	if text := List(plan.Steps); err != nil || strings.Contains(text, "hunter2") || !strings.Contains(text, "restart a: env (HOLDFAST_AUTH_TOKEN)\n") {
-		t.Errorf("%v\n%s", err, text)
+func TestStepsShowValuesButNoSecret(t *testing.T) {
+	for line, want := range map[string]string{
+		"HOLDFAST_MAX_KEYS=9":                    "(unset) -> 9",
+		"HOLDFAST_TLS_CA=/other":                 "/etc/holdfast/ca.crt -> /other",
+		"HOLDFAST_TLS_CA=":                       "/etc/holdfast/ca.crt -> (unset)",
+		"HOLDFAST_AUTH_TOKEN=hunter2":            "(unset) -> (hidden)",
+		"HOLDFAST_AUTH_TOKEN_FILE=hunter2":       "(unset) -> (hidden)",
+		"HOLDFAST_CLUSTER_SECRT=hunter2":         "(unset) -> (hidden)",
+		"HOLDFAST_TLS_KEY=hunter2":               "(unset) -> (hidden)",
+		"HOLDFAST_ADVERTISE_HTTP=me:hunter2@lb":  "(unset) -> (hidden)",
+		"HOLDFAST_TLS_CA='-----BEGIN X hunter2'": "/etc/holdfast/ca.crt -> (hidden)",
+		"OTHER=hunter2":                          "(unset) -> (hidden)",
+	} {
+		c := newCluster(three)
+		setting, value, _ := strings.Cut(line, "=")
+		c.set(setting, value)
+		c.write(SecretFile, "old,hunter2")
+		plan, err := NewPlan(c.State)
+		if text := List(plan.Steps); err != nil || strings.Contains(text, "hunter2") || !strings.Contains(text, "restart a: env ("+setting+": "+want+")\n") {
+			t.Errorf("%s: %v\n%s", line, err, text)
+		}
 	}
 }
 

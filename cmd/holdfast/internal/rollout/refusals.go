@@ -66,7 +66,7 @@ func (s *State) checkMachine(m Machine, want Config) error {
 func (s *State) checkRolls(have, want Config) error {
 	switch {
 	case !s.keepsOrder(have.Peers, want.Peers) && s.IsRaft():
-		return fmt.Errorf("%s must keep its order, which is %s, with new nodes at its end", PeersSetting, joinNames(have.Peers.names()))
+		return fmt.Errorf("%s must keep its order, which is %s, with new nodes at its end; correct it in every env", PeersSetting, joinNames(have.Peers.names()))
 	case !s.keepsOrder(have.Peers, want.Peers):
 		return fmt.Errorf("in priority mode, %s can change only at its end", PeersSetting)
 	case have.Peers[0].Scheme != want.Peers[0].Scheme:

@@ -43,6 +43,8 @@ type Machine struct {
 
 	Running, Enabled          bool
 	NeedsReload, NeedsRestart bool // the process is older than its files or its program
+	// Expected is what a check must find, if the node has been changed and has not passed one since.
+	Expected string
 
 	// The highest cluster version that a program supports.
 	Installed int // 0 if there is no program
@@ -140,11 +142,12 @@ func (s *State) Leavers() (leavers Peers) {
 	return leavers
 }
 
-// WithOutdatedTokens returns the running nodes whose tokens file is older than the folder's.
+// WithOutdatedTokens returns the running nodes whose auth tokens may be older than the folder's.
 func (s *State) WithOutdatedTokens() (names []string) {
 	for _, want := range s.Folder.Nodes {
 		m := s.Machines[want.Name()]
-		if m.Running && s.Folder.Owns(m) && len(s.UnknownRevisions()) == 0 && slices.Contains(changedFiles(m.Config, want), TokensFile) {
+		outdated := m.NeedsReload || slices.Contains(changedFiles(m.Config, want), TokensFile)
+		if m.Running && s.Folder.Owns(m) && len(s.UnknownRevisions()) == 0 && outdated {
 			names = append(names, want.Name())
 		}
 	}

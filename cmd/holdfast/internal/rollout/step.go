@@ -2,10 +2,12 @@ package rollout
 
 import (
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
 	"holdfast/internal/auth"
+	"holdfast/internal/base/envfile"
 )
 
 // Action is what a step does to a node.
@@ -16,6 +18,7 @@ const (
 	Reload  Action = "reload" // a node that is down only gets the files
 	Start   Action = "start"
 	Restart Action = "restart"
+	Check   Action = "check" // connect as a client would, which also follows the first three
 	Stop    Action = "stop and disable"
 	Remove  Action = "remove" // from the members of a Raft cluster
 	Wait    Action = "wait for"
@@ -32,6 +35,8 @@ type Step struct {
 	Package bool     // install the package too
 
 	NeedsConsent bool // member can-stop must agree before the process ends
+	// An urgent step is taken also after another has failed, and is not undone: it revokes auth tokens, or restores the service.
+	Urgent bool
 
 	// In priority mode, a node that starts and reaches no other one serves alone. So its machine must
 	// reach the active node first. If there is none, all nodes get their files, and then start together.
@@ -70,7 +75,9 @@ func describeFiles(have, want Config, files []string) (descriptions []string) {
 		switch {
 		case len(have.Peers) == 0: // a new machine, on which everything changes
 		case name == EnvFile:
-			changes = changedKeys(have.Settings, want.Settings)
+			for _, setting := range changedKeys(have.Settings, want.Settings) {
+				changes = append(changes, setting+": "+have.display(setting)+" -> "+want.display(setting))
+			}
 		case name == want.FileOf("HOLDFAST_TOKENS_FILE"):
 			changes = describeTokens(tokensByName(have.Files[name]), tokensByName(want.Files[name]))
 		}
@@ -80,6 +87,22 @@ func describeFiles(have, want Config, files []string) (descriptions []string) {
 		descriptions = append(descriptions, name)
 	}
 	return descriptions
+}
+
+// sensitivePattern matches NAME=VALUE if the value may be a secret, also under a misspelt name or by mistake.
+var sensitivePattern = regexp.MustCompile(`(?i)^\w*(AUTH|SECR|TOKE?N|PASS|KEY=)|@|-----BEGIN `)
+
+// display returns the value of a setting for a plan. Nothing is known about the variables of other programs.
+func (c Config) display(setting string) string {
+	value, isSet := c.Settings[setting]
+	_, namesFile := c.Files[c.FileOf(setting)]
+	switch {
+	case !isSet:
+		return "(unset)"
+	case !namesFile && (!envfile.HasPrefix(setting) || sensitivePattern.MatchString(setting+"="+value)):
+		return "(hidden)"
+	}
+	return strings.Join(strings.Fields(value), " ")
 }
 
 func describeTokens(have, want map[string]string) (changes []string) {
@@ -96,7 +119,7 @@ func describeTokens(have, want map[string]string) (changes []string) {
 	return changes
 }
 
-// tokensByName returns the lines of a tokens file for each name. It skips invalid lines, which the node reports.
+// tokensByName returns the lines of a tokens file for each name. It skips invalid lines, which a damaged machine may have.
 func tokensByName(file string) map[string]string {
 	lines := map[string]string{}
 	for line := range strings.SplitSeq(file, "\n") {

@@ -24,7 +24,7 @@ const (
 	secretFile     = rollout.SecretFile
 	tokensFile     = rollout.TokensFile
 	adminTokenFile = clusterdir.AdminTokenFile
-	adminEnvFile   = "admin.env"
+	adminEnvFile   = clusterdir.AdminEnvFile
 	nodeCertFile   = "node.crt"
 	nodeKeyFile    = "node.key"
 )

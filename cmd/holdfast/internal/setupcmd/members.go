@@ -16,7 +16,8 @@ import (
 )
 
 // memberChange adds nodes to a folder and removes nodes from it. A name that is both removed and
-// added keeps its position and its settings, and gets a new host and key.
+// added keeps its position and its settings, and gets a new host and key. So does one whose
+// removal has not been applied, which keeps its key too if its host is the same.
 type memberChange struct {
 	dir     string
 	old     rollout.Folder
@@ -24,10 +25,21 @@ type memberChange struct {
 	added   []node        // including those with a new host
 	peers   rollout.Peers // after the change
 	removed []string      // for good
+
+	earlier map[string]rollout.Config // the nodes whose earlier removal has not been applied
+	order   []string                  // the list before those removals
 }
 
 func newMemberChange(dir string, f rollout.Folder, add, remove []string) (c memberChange, err error) {
 	c = memberChange{dir: dir, old: f}
+	if c.earlier, c.order, err = clusterdir.ReadRemoved(dir); err != nil {
+		return c, err
+	}
+	for _, peer := range f.Peers() {
+		if !slices.Contains(c.order, peer.Name) {
+			c.order = append(c.order, peer.Name)
+		}
+	}
 	for _, name := range remove {
 		if !f.Peers().Has(name) {
 			return c, fmt.Errorf("--remove: the cluster has no node %q", name)
@@ -53,6 +65,10 @@ func newMemberChange(dir string, f rollout.Folder, add, remove []string) (c memb
 	c.added = all[len(c.kept):]
 	c.peers = slices.Clone(f.Peers())
 	for _, n := range c.added {
+		if config, found := c.earlier[n.name]; found && !c.peers.Has(n.name) {
+			isLater := func(p rollout.Peer) bool { return !slices.Contains(c.order[:slices.Index(c.order, n.name)+1], p.Name) }
+			c.peers = slices.Insert(c.peers, slices.IndexFunc(append(slices.Clone(c.peers), rollout.Peer{}), isLater), config.Self())
+		}
 		if i := c.peers.Index(n.name); i >= 0 {
 			c.peers[i].Host = n.host
 		} else {
@@ -86,9 +102,12 @@ func (c memberChange) sharedNames(ca authority) (shared []string, err error) {
 	return shared, nil
 }
 
-// model returns the folder that new nodes copy: the first kept node's. An advertised address stays in it
-// only if all nodes have the same, such as a load balancer's.
-func (c memberChange) model() rollout.Config {
+// model returns the folder that an added node copies: its earlier one, or else the first kept node's. An advertised
+// address stays in the latter only if all nodes have the same, such as a load balancer's.
+func (c memberChange) model(name string) rollout.Config {
+	if config, found := c.earlier[name]; found {
+		return config
+	}
 	model := c.old.Nodes[c.old.Peers().Index(c.kept[0].name)]
 	for _, setting := range []string{"HOLDFAST_ADVERTISE_NATIVE", "HOLDFAST_ADVERTISE_HTTP"} {
 		differs := func(other rollout.Config) bool { return other.Settings[setting] != model.Settings[setting] }
@@ -115,8 +134,11 @@ func (c memberChange) issue(ca authority, names []string, now time.Time) (create
 			replaced = append(replaced, file{filepath.Join(n.name, nodeCertFile), pair.cert, public}, file{filepath.Join(n.name, nodeKeyFile), pair.key, private})
 			continue
 		}
-		content := c.model().With(rollout.NodeSetting, n.name).With(rollout.PeersSetting, c.peers.String()).Files
-		content[nodeCertFile], content[nodeKeyFile] = pair.cert, pair.key
+		model := c.model(n.name)
+		content := maps.Clone(model.With(rollout.NodeSetting, n.name).With(rollout.PeersSetting, c.peers.String()).Files)
+		if model.Self().Host != n.host || model.Name() != n.name || len(names) > 0 {
+			content[nodeCertFile], content[nodeKeyFile] = pair.cert, pair.key
+		}
 		delete(content, tokensFile)
 		created = append(created, file{n.name, "", folder})
 		for _, name := range slices.Sorted(maps.Keys(content)) {
@@ -128,13 +150,13 @@ func (c memberChange) issue(ca authority, names []string, now time.Time) (create
 
 var addressesPattern = regexp.MustCompile(`(?m)^export HOLDFAST_ADDRS=.*$`)
 
-// write creates and replaces those files, changes the lists, and deletes the folders of the removed nodes.
+// write creates and replaces those files, changes the lists, and puts the folders of the removed nodes aside.
 func (c memberChange) write(created, replaced []file) error {
 	var nodes []node
 	listenAddrs := map[string]string{}
 	for _, peer := range c.peers {
 		nodes = append(nodes, node{peer.Name, peer.Host})
-		config := c.model()
+		config := c.model(peer.Name)
 		if i := c.old.Peers().Index(peer.Name); i >= 0 {
 			config = c.old.Nodes[i]
 			env := config.With(rollout.PeersSetting, c.peers.String()).Files[rollout.EnvFile]
@@ -154,8 +176,19 @@ func (c memberChange) write(created, replaced []file) error {
 		removeAll(c.dir, created)
 		return err
 	}
+	return c.putAside()
+}
+
+// putAside keeps what is needed to undo a removal, until apply deletes it.
+func (c memberChange) putAside() (err error) {
+	aside := filepath.Join(c.dir, clusterdir.RemovedDir)
+	for _, n := range c.added {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(aside, n.name)))
+	}
 	for _, name := range c.removed {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(c.dir, name)))
+		err = errors.Join(err, os.MkdirAll(aside, folder.Perm()),
+			os.WriteFile(filepath.Join(c.dir, clusterdir.OrderFile), []byte(strings.Join(c.order, "\n")), private),
+			os.Rename(filepath.Join(c.dir, name), filepath.Join(aside, name)))
 	}
 	return err
 }

@@ -50,9 +50,9 @@ settings, edit the env file in each node's folder.
 
 An added node gets the first node's settings, but an advertised address only if
 all nodes have the same. A node that is removed and added in one command gets a
-new host and key, and keeps its position and settings. In priority mode, only the
-last nodes can be removed. --renew keeps each node's key and names, and warns if
-the CA ends within the year.`,
+new host and key, and keeps its position and settings. Until a removal has been
+applied, --add undoes it. In priority mode, only the last nodes can be removed.
+--renew keeps each node's key and names, and warns if the CA ends within the year.`,
 		Example: `  holdfast setup cluster n1=n1.example n2=n2.example n3=n3.example
   holdfast setup cluster --add n4=n4.example n5=n5.example
   holdfast setup cluster --remove n2
@@ -75,7 +75,7 @@ the CA ends within the year.`,
 	flags.DurationVar(&s.maxLease, "max-lease", time.Hour,
 		"longest lease that a client may ask for; if most nodes\nlose their disks, no lock can be granted for this long")
 	flags.BoolVar(&s.add, "add", false, "add the nodes NAME=HOST to the cluster in DIR")
-	flags.StringSliceVar(&s.remove, "remove", nil, "remove the nodes with these `names`, and delete their folders")
+	flags.StringSliceVar(&s.remove, "remove", nil, "remove the nodes with these `names`")
 	flags.BoolVar(&s.renew, "renew", false, "issue new node certificates from the CA in DIR")
 	flags.StringSliceVar(&s.names, "tls-san", nil, "further `hosts` for the certificates, such as a load\nbalancer's; renewed and added certificates keep them")
 	return cmd
@@ -170,6 +170,8 @@ func (s *setup) runChange() error {
 	for _, old := range folder.Peers() {
 		if i := change.peers.Index(old.Name); i >= 0 && change.peers[i].Host != old.Host {
 			s.app.Warn("apply does not touch %s; run systemctl disable --now holdfastd there, now or when it returns", old.Host)
+		} else if i < 0 {
+			s.app.Warn("until that is applied, --add %s undoes the removal", quote(old.Name+"="+old.Host))
 		}
 	}
 	s.report(fmt.Sprintf("The folder has %d nodes now", len(change.peers)), applyFlags)

@@ -68,3 +68,12 @@ accepts_token() {
 }
 
 is_retired() { as_root "$1" '! systemctl -q is-active holdfastd && ! systemctl -q is-enabled holdfastd && test -d /var/lib/holdfast/raft'; }
+
+# edit_fails COMMANDS PATTERN [FILES]: apply fails for a folder that they have changed, and the files of n3 stay as they were.
+edit_fails() {
+    local files="cd /etc/holdfast; cat ${3:-env tokens cluster-secret}" old
+    old=$(as_root n3 "$files")
+    fails "cp -a cluster edited; cd edited; $1; cd ..; holdfast apply edited" "$2"
+    as_user 'cp edited/revisions cluster/; rm -r edited'
+    [[ $(as_root n3 "$files") == "$old" ]] || fail "the files of n3 have changed"
+}

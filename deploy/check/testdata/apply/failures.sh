@@ -17,25 +17,13 @@ fails 'holdfast setup other a=10.0.0.1 b=lock-a.test c=db7; holdfast apply other
 fails "$apply --user nobody" 'account is currently not available'
 fails "$apply --user unknown" 'n1 cannot be reached.*Permission denied'
 succeeds 'cp .ssh/known_hosts known_hosts; sed -i "/^db7/d" .ssh/known_hosts'
-fails "$apply" 'Host key verification failed'
+fails "$apply" 'Host key verification failed. Run ssh db7 once'
 succeeds 'cp known_hosts .ssh/'
 
-# edit_fails COMMANDS PATTERN [FILES]: apply fails for a folder that they have changed, and the files of n3 stay as they were.
-edit_fails() {
-    local files="cd /etc/holdfast; cat ${3:-env tokens cluster-secret}" old
-    old=$(as_root n3 "$files")
-    fails "cp -a cluster edited; cd edited; $1; cd ..; holdfast apply edited" "$2"
-    as_user 'cp edited/revisions cluster/; rm -r edited'
-    [[ $(as_root n3 "$files") == "$old" ]] || fail "the files of n3 have changed"
-}
 edit_fails 'sed -i /CLUSTER_MODE/d */env' 'from raft mode to priority mode cannot roll'
 edit_fails 'echo a-new-cluster-secret | tee */cluster-secret >cluster-secret' 'the cluster secret changes in one step'
 edit_fails 'echo broken >>tokens' 'tokens, line 2'
 edit_fails 'echo HOLDFAST_UI=bright | tee -a */env >/dev/null' 'HOLDFAST_UI'
-edit_fails 'echo export HOLDFAST_UI=off | tee -a */env >/dev/null' 'line [0-9]+'
-# Only the service's sandbox hides this file.
-as_root n3 'echo info >/run/level; mount -t tmpfs tmpfs /home; cp /run/level /home/level'
-edit_fails 'echo HOLDFAST_LOG_LEVEL_FILE=/home/level >>n3/env' 'HOLDFAST_LOG_LEVEL'
 succeeds "$apply"
 [[ $(processes n1 n2 n3) == "$before" ]] || fail "a node has restarted"
 # A mistake in the settings does not hold back the auth tokens.
@@ -44,9 +32,13 @@ accepts_token 3 typo.token || fail "n3 lacks the new token"
 succeeds "$apply"
 # A reload that fails although the check has passed.
 as_root n3 'mkdir -p /run/systemd/system/holdfastd.service.d
-    printf "[Service]\nExecReload=/bin/sh -c \"! grep -q refused /etc/holdfast/tokens\"\n" >/run/systemd/system/holdfastd.service.d/reload.conf
+    printf "[Service]\nExecReload=/bin/sh -c \"! openssl x509 -text -in /etc/holdfast/node.crt | grep -q refused\"\n" >/run/systemd/system/holdfastd.service.d/reload.conf
     systemctl daemon-reload; systemctl restart holdfastd'
-edit_fails 'holdfast token refused --scope read --file tokens >/dev/null' 'reload n3: .*failed'
+edit_fails 'holdfast setup . --renew --tls-san refused.test' 'reload n3: .*failed' node.crt
+printed 'running with its previous files'
+# Only the service's sandbox hides this file.
+as_root n3 'mount -t tmpfs tmpfs /home; echo info >/home/level'
+edit_fails 'echo HOLDFAST_LOG_LEVEL_FILE=/home/level >>n3/env' 'running with its previous files'
 # A start that fails although the check has passed.
 as_root n3 'printf "[Service]\nExecStartPost=/bin/sh -c \"! grep -q UI=off /etc/holdfast/env\"\n" >/run/systemd/system/holdfastd.service.d/fail.conf
     systemctl daemon-reload'

@@ -55,4 +55,4 @@ is_retired n2 || fail "n2 is still enabled, or has lost its data"
 expect_settled 3 "$NEW"
 succeeds 'holdfast acquire long --lease 90m'
 stop_canary
-for n in 1 2 3 4; do as_root "n$n" '! compgen -G "/var/lib/holdfast-apply.*"' || fail "secrets are left on n$n"; done
+for n in 1 2 3 4; do as_root "n$n" '! compgen -G "/var/lib/holdfast-apply.*" && ! compgen -G "/usr/lib/holdfast-apply.*" && test ! -e /run/holdfast-apply.undo' || fail "secrets are left on n$n"; done
