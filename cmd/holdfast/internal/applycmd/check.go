@@ -22,8 +22,9 @@ const (
 	fromOperator
 )
 
-// checkAttempts allows for a failover, during which a standby cannot forward.
-const checkAttempts = 3
+// retryPeriod allows for a failover, during which a standby cannot forward. It is shorter than the
+// delay after which a preferred node becomes active again.
+const retryPeriod = 2 * time.Second
 
 // expectation returns what the check after a step must find, or "" if it only warns. It precedes the step.
 func (r *run) expectation(step rollout.Step) reach {
@@ -70,17 +71,16 @@ func (r *run) check(step rollout.Step, expected reach) error {
 		}
 		config = r.runningConfig(step)
 	}
-	for attempt := 1; ; attempt++ {
+	for deadline := time.Now().Add(retryPeriod); ; time.Sleep(pollInterval) {
 		problems, warnings := judge(r.probe(step.Node, r.targets(config)), expected)
 		switch {
 		case len(problems) == 0:
 			r.warn(step.Node, strings.Join(warnings, "\n"))
 			return r.change(step, "", "confirm")
-		case attempt == checkAttempts:
+		case time.Now().After(deadline):
 			return fmt.Errorf("clients cannot connect to %s:\n  %s\n%s\nCorrect the addresses or certificates in its folder. "+
 				"If the change is meant, give it to the clients and to admin.env first", step.Node, strings.Join(problems, "\n  "), r.undo(step))
 		}
-		time.Sleep(time.Second)
 	}
 }
 

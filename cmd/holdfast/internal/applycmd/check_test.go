@@ -157,6 +157,14 @@ func TestValidationComesFirst(t *testing.T) {
 	}
 }
 
+func TestValidationHasTheFilesOfEarlierSteps(t *testing.T) {
+	l := newLab(t)
+	l.write("c/new", "info")
+	l.write("c/env", l.nodes["c"].files["env"]+"HOLDFAST_LOG_LEVEL_FILE=/etc/holdfast/new\n")
+	output, log := l.apply(func(r *run) { r.dryRun = true })
+	expect(t, output, log, "  reload c: new\n  restart c: env", "")
+}
+
 func TestAppliedRemovalCannotBeUndone(t *testing.T) {
 	l := newLab(t)
 	l.write(clusterdir.OrderFile, "a b c d")

@@ -137,13 +137,15 @@ check_start() {
 
 # validate ACTION NAME... checks those of the files that were put, with the program that will read them. It prints the warnings.
 validate() {
-    action=$1 program=$(command -v holdfastd || true) check=check_files outdated=false
+    action=$1 program=$(command -v holdfastd || true) check=check_start outdated=false
     shift
     stage "$@"
     # A reload needs the folder's settings only if the machine's are invalid. A mistake in them must not hold back a revocation.
     if [ "$action" = restart ] || ! check_files "$program" >/dev/null 2>problems; then
-        [ "$action" = reload ] || check=check_start
-        if [ "$action" = reload ]; then outdated=true && (cd in && cp -- * ../staged); fi
+        if [ "$action" = reload ]; then
+            check=check_files outdated=true
+            cp in/* staged
+        fi
         if [ -e "$package" ] && ! is_package_installed; then
             [ -z "$program" ] || [ "$program" -ef /usr/bin/holdfastd ] || fail "$program would hide the program of the package; delete it, or leave out --package"
             program=$package/usr/bin/holdfastd

@@ -124,6 +124,9 @@ func (n *labNode) run(r request) (reply, error) {
 		if r.args[1] == "restart" && strings.Contains(r.files["env"], "TYPO") {
 			return reply{code: 1, stderr: "unknown setting"}, nil
 		}
+		if strings.Contains(r.files["env"], "/etc/holdfast/new") && r.args[1] == "restart" && !slices.Contains(r.args, "new") {
+			return reply{code: 1, stderr: "no such file"}, nil
+		}
 		return reply{stdout: n.lab.warning}, nil
 	case "is_loopback":
 		return reply{code: strings.Compare(r.args[1], "127.0.0.1")}, nil

@@ -16,7 +16,7 @@ var errShell = errors.New("the login shell has not run the command. Let its star
 	"only in an interactive login, or name another login with --user")
 
 var (
-	ownTimeoutPattern = regexp.MustCompile(`(?m)^connecttimeout \d`)
+	ownTimeoutPattern = regexp.MustCompile(`(?m)^connecttimeout [1-9]`)
 	jumpHostPattern   = regexp.MustCompile(`(?m)^proxy(jump|command) `)
 )
 
@@ -44,7 +44,7 @@ func sshArguments(ctx context.Context, user, host string) []string {
 var remedies = []struct{ pattern, step string }{
 	{`IDENTIFICATION HAS CHANGED`, "If the machine was reinstalled, run ssh-keygen -R HOST, and then ssh HOST to accept its new key"},
 	{`Host key verification failed`, "Run ssh HOST once, and accept its host key if that is the right one"},
-	{`sudo`, "Let this login use sudo without a password, or log in as root with --user root"},
+	{`sudo: .*(password|terminal|tty|not found)|sudoers`, "Let this login use sudo without a password, or log in as root with --user root"},
 	{`Permission denied|authentication failures|account is`, "Authorize your ssh key there, or name another login with --user"},
 	{`resolve hostname`, "Correct the name in DNS or in your ssh configuration, or in the folder with holdfast setup --remove and --add"},
 	{`banner exchange`, "If a login at a jump host takes longer, raise ConnectTimeout for HOST in your ssh configuration. Otherwise check that the machine is up"},

@@ -21,11 +21,13 @@ func identify(step rollout.Step) string {
 
 // validate has the nodes check the files of all steps, and change nothing.
 func (r *run) validate(steps []rollout.Step) {
+	files := map[string][]string{} // by node, with those of its earlier steps
 	for _, step := range steps {
 		if !slices.Contains([]rollout.Action{rollout.Reload, rollout.Start, rollout.Restart}, step.Action) {
 			continue
 		}
-		if err := r.change(step, "", slices.Concat([]string{"validate", serviceAction(step)}, step.Files)...); err != nil {
+		files[step.Node] = append(files[step.Node], step.Files...)
+		if err := r.change(step, "", slices.Concat([]string{"validate", serviceAction(step)}, files[step.Node])...); err != nil {
 			r.fail(step, err)
 		}
 	}

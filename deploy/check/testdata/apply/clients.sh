@@ -32,7 +32,10 @@ for n in 1 2 3; do if accepts_token "$n" jobs.token; then fail "n$n accepts the 
 as_root n3 'ip rule add pref 10 iif eth0 ipproto tcp dport 7620 prohibit; ip rule add pref 20 lookup local; ip rule delete pref 0'
 succeeds "echo HOLDFAST_UI=off >>cluster/n3/env; $apply"
 printed 'n3: warning: only the node itself can connect'
-is_restored n3 n2 'sed -i s/=:7620/=7620/ */env' 'listens only on loopback'
+is_restored n3 n2 'sed -i s/=:7620/=7620/ */env' 'on the node, db7:7620'
+# On its own machine, the node's name can be a loopback address.
+as_root n3 'sed -i "s/^10.0.0.3 /127.0.1.1 /" /etc/hosts'
+is_restored n3 n2 'sed -i s/=:7620/=db7:7620/ n3/env' 'listens only on loopback'
 as_root n3 'ip rule delete pref 10'
 
 # A new node.

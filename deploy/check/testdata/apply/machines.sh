@@ -10,7 +10,7 @@ before=$(processes n1 n2 n3)
 
 # The default of RPM 6.
 as_root n4 'echo "%_pkgverify_level all" >>/etc/rpm/macros'
-as_root n4 "! rpm --install holdfast-$NEW.rpm" || fail "rpm accepts an unsigned package"
+as_root n4 "! rpm --install --nodeps holdfast-$NEW.rpm" || fail "rpm accepts an unsigned package"
 
 as_root n2 'echo "deploy ALL=(root) ALL" >/etc/sudoers.d/deploy'
 fails "$apply --user deploy" 'n2 cannot be reached.*sudo without a password'
@@ -37,7 +37,7 @@ upgrade_fails "printf '[Service]\nEnvironment=HOLDFAST_MAX_LEASE=5h\n' >$drop_in
 upgrade_fails "printf '[Service]\nExecStart=\nExecStart=/usr/bin/holdfastd\n' >$drop_in" '--config' "rm $drop_in"
 upgrade_fails "cp /usr/lib/systemd/system/holdfastd.service $units" check-env "rm $units/holdfastd.service"
 as_user 'cp cluster/n1/env env'
-fails "echo GOMEMLIMIT=1GiB >>cluster/n1/env; $apply --package holdfast-$NEW.deb" GOMEMLIMIT
+fails "echo GOMEMLIMIT=1GiB >>cluster/n1/env; $apply --package holdfast-$NEW.deb" 'not a setting'
 as_user 'cp env cluster/n1/env'
 [[ $(processes n1 n2 n3) == "$before" ]] || fail "a node has restarted"
 
