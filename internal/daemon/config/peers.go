@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -26,39 +25,30 @@ func (p peer) host() string { return p.url.parsed().Hostname() }
 // peerList lists all nodes of the cluster in priority order.
 type peerList []peer
 
-var spacedEqualsPattern = regexp.MustCompile(`[ \t]*=[ \t]*`)
-
 func (l *peerList) Decode(text string) error {
-	var peers list[peer]
-	if err := peers.Decode(spacedEqualsPattern.ReplaceAllString(text, "=")); err != nil {
+	entries, err := parse.Peers(text, "")
+	switch {
+	case err != nil:
 		return err
+	case len(entries) == 0:
+		return errors.New("has no entries")
+	case len(entries) > replica.MaxNodes:
+		return fmt.Errorf("has %d entries", len(entries))
 	}
-	if len(peers) > replica.MaxNodes {
-		return fmt.Errorf("has %d entries", len(peers))
-	}
-	for i, p := range peers {
-		if err := peerList(peers[:i]).checkDuplicate(p); err != nil {
+	peers := make(peerList, len(entries))
+	for i, entry := range entries {
+		err := peers[i].url.Decode(entry.URL())
+		if peers[i].name.Decode(entry.Name) != nil {
+			err = errors.New("has an invalid node name")
+		}
+		if err != nil {
+			return fmt.Errorf("has %q, which %w", entry.Name+"="+entry.URL(), err)
+		}
+		if err := peers[:i].checkDuplicate(peers[i]); err != nil {
 			return err
 		}
 	}
-	*l = peerList(peers)
-	return nil
-}
-
-func (p *peer) Decode(text string) error {
-	name, address, found := strings.Cut(text, "=")
-	if !found {
-		return errors.New("is not NAME=ADDRESS")
-	}
-	if p.name.Decode(name) != nil {
-		return errors.New("has an invalid node name")
-	}
-	if err := p.url.Decode(address); err != nil {
-		return err
-	}
-	if p.url.parsed().Port() == "" { // a missing port far more often means Holdfast's default than 80
-		p.url = advertisedURL(fmt.Sprintf("%s:%d", strings.TrimSuffix(string(p.url), ":"), parse.HTTPPort))
-	}
+	*l = peers
 	return nil
 }
 

@@ -64,7 +64,7 @@ func (s *Settings) checkDefaultPort(name, listen string, defaultPort int) {
 	if !s.Valid(name) || listen == "" || port == defaultPort {
 		return
 	}
-	for _, entry := range parse.List(spacedEqualsPattern.ReplaceAllString(s.lookup(name).rawText, "=")) {
+	for _, entry := range parse.Entries(s.lookup(name).rawText) {
 		isFullURL := name != "HOLDFAST_PEERS" && strings.Contains(entry, "://") // a full URL implies port 80 or 443
 		if !isFullURL && !trailingPortPattern.MatchString(entry) {
 			s.addProblem(name, "%q needs a port, because this node listens on %d and the default is %d", entry, port, defaultPort)

@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"holdfast/internal/base/envfile"
@@ -26,19 +24,7 @@ const (
 )
 
 // Peer is an entry of HOLDFAST_PEERS.
-type Peer struct {
-	Name, Scheme string
-	Host         string // an IPv6 address has no brackets
-	Port         string
-}
-
-// URL returns the address of the node's HTTP port.
-func (p Peer) URL() string {
-	if strings.Contains(p.Host, ":") {
-		return fmt.Sprintf("%s://[%s]:%s", p.Scheme, p.Host, p.Port)
-	}
-	return fmt.Sprintf("%s://%s:%s", p.Scheme, p.Host, p.Port)
-}
+type Peer = parse.Peer
 
 // Peers is HOLDFAST_PEERS.
 type Peers []Peer
@@ -73,11 +59,6 @@ type Config struct {
 	Peers    Peers
 }
 
-var (
-	spacedEqualsPattern = regexp.MustCompile(`[ \t]*=[ \t]*`)
-	urlPattern          = regexp.MustCompile(`^(\w+)://(\[.+\]|[^:]+):?(\d*)$`)
-)
-
 // NewConfig reads the settings among files. After an error, the result has only the files.
 func NewConfig(files map[string]string) (Config, error) {
 	assignments, err := envfile.Parse(files[EnvFile])
@@ -93,14 +74,8 @@ func NewConfig(files map[string]string) (Config, error) {
 	if c.Settings["HOLDFAST_TLS_CERT"] != "" {
 		scheme = "https"
 	}
-	for i, entry := range parse.List(spacedEqualsPattern.ReplaceAllString(c.Settings[PeersSetting], "=")) {
-		name, address, _ := strings.Cut(entry, "=")
-		text, err := parse.URL(address, scheme)
-		parts := urlPattern.FindStringSubmatch(text)
-		if err != nil || parts == nil {
-			return Config{Files: files}, fmt.Errorf("%s: entry %d is not NAME=%s://HOST:PORT", PeersSetting, i+1, scheme)
-		}
-		c.Peers = append(c.Peers, Peer{name, parts[1], strings.Trim(parts[2], "[]"), cmp.Or(parts[3], strconv.Itoa(parse.HTTPPort))})
+	if c.Peers, err = parse.Peers(c.Settings[PeersSetting], scheme); err != nil {
+		return Config{Files: files}, fmt.Errorf("%s %w", PeersSetting, err)
 	}
 	return c, nil
 }
