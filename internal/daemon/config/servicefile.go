@@ -58,7 +58,7 @@ func (s *Settings) checkServiceFile() {
 		switch inEnvironment := parse.Trim(os.Getenv(a.Name)); {
 		case isValidWithComment(a):
 			s.refuseAtStart(name, "line %d: the comment could be part of %s, as it is for systemd; "+
-				"put the value that the node has used in single quotes, and the comment on its own line", a.Line, a.Name)
+				"put the value that the node has used in single quotes, and the # with its comment on a line of its own", a.Line, a.Name)
 		case inEnvironment == a.Value:
 		case inEnvironment != "":
 			s.refuseAtStart(name, "line %d: the service's environment has another value for %s; "+

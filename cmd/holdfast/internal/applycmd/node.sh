@@ -118,9 +118,9 @@ has_check_env() { "$1" --help 2>/dev/null | grep -q check-env; }
 
 # check_files PROGRAM checks the staged files without regard to the unit.
 check_files() {
-    sed "s|$etc/|$work/staged/|g" staged/env >env &&
+    sed "s|$etc/|$work/staged/|g" staged/env >staged.env &&
         { ! has_check_env "$1" || "$1" check-env --config staged/env; } &&
-        env -i STATE_DIRECTORY=/var/lib/holdfast "$1" --config env --check-config
+        env -i STATE_DIRECTORY=/var/lib/holdfast "$1" --config staged.env --check-config
 }
 
 # check_start PROGRAM checks that the service would start with the staged files.
@@ -128,7 +128,7 @@ check_start() {
     if ! has_check_env "$1" && [ "$(service_property LoadState)" = loaded ]; then
         sh in/.checkunit.sh "$1" "$work/staged" && return
         [ $? = 1 ] || return # it cannot check the unit, and has said why
-    elif has_check_env "$1" && is_running && ! has_check_env holdfastd && "$1" check-env --config staged/env 2>&1 | grep . >&2; then
+    elif has_check_env "$1" && command -v holdfastd && ! has_check_env holdfastd && "$1" check-env --config staged/env 2>&1 | grep . >&2; then
         fail "after this rollback, systemd would read that line differently; rewrite it in the folder"
         return
     fi
@@ -137,17 +137,19 @@ check_start() {
 
 # validate ACTION NAME... checks those of the files that were put, with the program that will read them. It prints the warnings.
 validate() {
-    action=$1 program=$(command -v holdfastd || true) check=check_start outdated=false
+    action=$1 program=$(command -v holdfastd || true) check=check_files outdated=false
+    case " $* " in ' restart '* | *' env '*) check=check_start ;; esac # a comment in env can fail the next start too
     shift
     stage "$@"
     # A reload needs the folder's settings only if the machine's are invalid. A mistake in them must not hold back a revocation.
-    if [ "$action" = restart ] || ! check_files "$program" >/dev/null 2>problems; then
+    if [ "$action" = restart ] || ! "$check" "$program" >/dev/null 2>problems; then
         if [ "$action" = reload ]; then
-            check=check_files outdated=true
+            outdated=true
             cp in/* staged
         fi
         if [ -e "$package" ] && ! is_package_installed; then
-            [ -z "$program" ] || [ "$program" -ef /usr/bin/holdfastd ] || fail "$program would hide the program of the package; delete it, or leave out --package"
+            [ "$(readlink -m "${program:-/usr/bin/holdfastd}")" = /usr/bin/holdfastd ] ||
+                fail "$program would hide the program of the package; delete it, or leave out --package"
             program=$package/usr/bin/holdfastd
         fi
         "$check" "$program" >/dev/null 2>problems || fail "$(show_problems)"
@@ -155,7 +157,7 @@ validate() {
     show_problems
 }
 
-show_problems() { sed -E "s#($work/)?staged/##g" problems; }
+show_problems() { sed -E "s#($work/)?staged[/.]##g" problems; }
 
 install_package() {
     mark_pending restart
@@ -163,7 +165,8 @@ install_package() {
         run_rpm --upgrade --oldpackage --replacepkgs package.rpm
     elif findmnt --noheadings --output OPTIONS --target /var/lib/dpkg | grep -qw noexec; then
         # dpkg runs the package's scripts there. No other process sees this mount.
-        unshare --mount sh -ec 'mount --bind "$0" "$0"; mount -o remount,bind,exec "$0"; dpkg --install --force-confold package.deb' /var/lib/dpkg
+        unshare --mount sh -ec 'mount --bind /var/lib/dpkg /var/lib/dpkg; mount -o remount,bind,exec /var/lib/dpkg
+            dpkg --install --force-confold package.deb'
     else
         dpkg --install --force-confold package.deb
     fi
@@ -189,7 +192,7 @@ install_files() {
     validate "$action" "$@"
     [ "$outdated" = false ] || mark_pending restart
     [ "$with_package" = false ] || install_package >/dev/null
-    is_running || rm -rf "$undo"/*
+    is_running || rm -rf "${undo:?}"/*
     install -d -m 700 "$undo"
     [ ! -s in/.expected ] || cp in/.expected "$undo"
     if is_running && [ "$is_urgent" = false ]; then
