@@ -4,6 +4,9 @@ succeeds 'holdfast setup cluster n1=lock-a.test n2=10.0.0.2 n3=db7'
 succeeds "holdfast apply cluster --package holdfast-$NEW.deb"
 start_canary
 
+# A comment needs no restart, but this one would fail the next start.
+edit_fails 'sed -i "s/^HOLDFAST_AUDIT_PREFIXES=.*/& # all/" n3/env' 'reload n3: '
+
 for secret in '$old,a-new-cluster-secret' 'a-new-cluster-secret,$old' a-new-cluster-secret; do
     succeeds ": \${old:=\$(<cluster/cluster-secret)}; echo $secret | tee cluster/*/cluster-secret >cluster/cluster-secret; holdfast apply cluster"
     printed '^reload n3: cluster-secret$'
