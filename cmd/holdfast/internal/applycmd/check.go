@@ -79,7 +79,7 @@ func (r *run) check(step rollout.Step, expected reach) error {
 			return r.change(step, "", "confirm")
 		case time.Now().After(deadline):
 			return fmt.Errorf("clients cannot connect to %s:\n  %s\n%s\nCorrect the addresses or certificates in its folder. "+
-				"If the change is meant, give it to the clients and to admin.env first", step.Node, strings.Join(problems, "\n  "), r.undo(step))
+				"If the change is meant, give it to the clients and to admin.env first", step.Node, strings.Join(problems, "\n  "), r.undo(step, expected))
 		}
 	}
 }
@@ -101,7 +101,7 @@ func judge(results []result, expected reach) (problems, warnings []string) {
 }
 
 // undo takes back a step, and returns a sentence about the node's state.
-func (r *run) undo(step rollout.Step) string {
+func (r *run) undo(step rollout.Step, expected reach) string {
 	m := r.machines[step.Node]
 	switch {
 	case step.Action != rollout.Start:
@@ -110,7 +110,7 @@ func (r *run) undo(step rollout.Step) string {
 	case r.state.View == nil:
 		return "The node keeps running, because no other one is active."
 	}
-	if err := r.change(step, "", "stop"); err != nil {
+	if err := r.change(step, expected, "stop"); err != nil {
 		return fmt.Sprintf("Stop its service, or it may become the active node (%v).", err)
 	}
 	return "The node is stopped again."

@@ -245,6 +245,7 @@ undo_failure() {
 stop() {
     copy_files in revision
     systemctl disable --quiet --now holdfastd
+    [ -s in/.expected ] || confirm # only a node that has failed its check must pass one later
 }
 
 # cli ARGUMENT... runs holdfast with the auth token that was put. A new machine has only that of the package.
