@@ -17,6 +17,7 @@ import (
 	"holdfast/cmd/holdfast/internal/clustercmd"
 	"holdfast/cmd/holdfast/internal/goldentest"
 	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/cmd/holdfast/internal/keycmd"
 	"holdfast/internal/base/membership"
 )
 
@@ -59,6 +60,16 @@ func TestTopFrames(t *testing.T) {
 			if width := displaywidth.String(line.plainText()); width > v.width && i > 3 && i < len(lines)-1 { // the terminal truncates the other lines
 				t.Errorf("%s: %q has %d columns", name, line.plainText(), width)
 			}
+		}
+	}
+}
+
+func TestTopShowsTheFreeResourcesOfAPool(t *testing.T) {
+	v := topView{width: minWidthForState}
+	for free, want := range map[int]string{12: " 12 free ", 1000: " 1,000 free "} {
+		pool := httpapi.Item{Key: "lab", Mode: httpapi.ModePool, Free: free}
+		if row := v.formatColumns(keycmd.KeyTableRow(&pool)); !strings.Contains(row, want) {
+			t.Errorf("%q lacks %q", row, want)
 		}
 	}
 }
