@@ -145,7 +145,8 @@ func TestRunsNestedInAPool(t *testing.T) {
 		{"lab --resource=a", "@ run lab --resource b" + echo, "b\n", 0},
 		{"lab --resource=a", "@ run lab --resource '*'" + echo, "b\n", 0},
 		{"lab --resource=a", "@ run other" + echo, "a\n", 0},
-		{"job", "HOLDFAST_RESOURCE=a @ run other" + echo, "", 1}, // nobody holds it
+		{"job", "HOLDFAST_RESOURCE=a @ run other" + echo, "a\n", 0}, // as from 'acquire --format env'
+		{"job", "HOLDFAST_RESOURCE=a @ run lab" + echo, "", exitFailure},
 		{"lab --resource=a", "@ pool disable lab $HOLDFAST_RESOURCE --reason broken", "", 0},
 	} {
 		if o := s.startScript(c.outer, nestedScript(c.script)).wait(); o.code != c.code || o.stdout != c.stdout {

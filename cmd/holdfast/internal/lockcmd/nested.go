@@ -43,12 +43,6 @@ func (f *Flags) DescribeHold(lock *client.Lock) string {
 	return line + "\n"
 }
 
-// InheritsResource reports whether EnvResource names a resource of an enclosing run.
-func InheritsResource(a *cli.App) bool {
-	name := a.Getenv(EnvResource)
-	return slices.ContainsFunc(parseRunHolds(a.Getenv(EnvRunHolds)), func(h runHold) bool { return h.resource == name && h.isRunAlive() })
-}
-
 // parseRunHolds skips the lines that it cannot read.
 func parseRunHolds(text string) (holds []runHold) {
 	for line := range strings.Lines(text) {
