@@ -122,6 +122,22 @@ func TestCommandWithoutQuorumHasAnUnknownOutcome(t *testing.T) {
 	}
 }
 
+// The client must not be told to repeat the request, which could undo a later disable.
+func TestEnableWithoutQuorumHasAnUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	s, leader := startRaft(t, 3, "HOLDFAST_SUSPICION=3s")
+	leader.awaitBody("/v1/cluster", `"in_force":5`)
+	leader.callAPI("/v1/pool/add", map[string]any{"key": "lab", "resources": []string{"a"}})
+	leader.callAPI("/v1/disable", map[string]any{"key": "lab", "resource": "a", "reason": "broken"})
+	s.pauseAllExcept(leader)
+	c := newHTTPTransport(leader)
+	defer c.close()
+	reply, err := c.call(timeoutContext(t), "/v1/enable", map[string]any{"key": "lab", "resource": "a"})
+	if !strings.Contains(reply.Detail, "the outcome is unknown") {
+		t.Errorf("%+v, %v", reply, err)
+	}
+}
+
 // History, Help and the forms do not update their contents, but what they say about the nodes.
 func TestStillPageFollowsAFailover(t *testing.T) {
 	t.Parallel()
