@@ -31,10 +31,10 @@ class ResourcesTest extends ServerTestBase {
     @Test
     void aDisabledResourceIsGrantedAfterEnable() throws Exception {
         LockOptions named = DEFAULTS.resource("a1").holdAtLeast(Duration.ofSeconds(1));
-        client.disableAsync(key, "a1", "new battery").join();
+        client.disable(key, "a1", "new battery");
         assertRefused(NotAcquiredException.class, "resource \"a1\" is disabled: new battery",
                 () -> client.tryCallWithLock(key, named, Grant::resource).get());
-        client.enableAsync(key, "a1").join();
+        client.enable(key, "a1");
         assertEquals("a1", client.tryCallWithLock(key, named, Grant::resource).get());
     }
 
