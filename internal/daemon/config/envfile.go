@@ -24,6 +24,7 @@ func (s *Settings) readConfigFile(name string) sourceLayer {
 			err = adviseOnServiceFile(name, err)
 		}
 		s.addProblem("--config", "%w", err)
+		s.fileUnread = true
 		return l
 	}
 	if parse.Trim(string(data)) == "" {

@@ -19,6 +19,7 @@ type Settings struct {
 	Lowered []string // NAME=VALUE of each default that was lowered to fit the memory limit
 
 	sources     Sources
+	fileUnread  bool       // the --config file could not be read, so no value is known
 	inUserState bool       // the data directory is the default one in the user's state directory
 	settings    []*setting // in the order of Config's fields
 }
@@ -77,7 +78,7 @@ func (s *Settings) MemoryLimit() int64 { return s.sources.Memory }
 
 // Valid reports whether each of the named settings has a usable value.
 func (s *Settings) Valid(names ...string) bool {
-	return !slices.ContainsFunc(names, func(name string) bool { return !s.lookup(name).valid })
+	return !s.fileUnread && !slices.ContainsFunc(names, func(name string) bool { return !s.lookup(name).valid })
 }
 
 // IsSet reports whether the named setting was set explicitly.
