@@ -14,10 +14,10 @@ import (
 // release's client gets nothing from them.
 func TestPoolsBeginWithTheirClusterVersion(t *testing.T) {
 	withPrevious(t, func(t *testing.T, released version) {
-		for _, mode := range []string{ackMode, raftMode} {
+		for mode, env := range map[string][]string{ackMode: {journalAlways}, raftMode: nil} {
 			runParallel(t, mode, func(t *testing.T) {
 				const add = `/v1/pool/add?key=lab&resources=["a","b","c"]`
-				nodes := startCluster(t, released, mode, journalAlways)
+				nodes := startCluster(t, released, mode, env...)
 				refuses := func(cli, want string, args ...string) {
 					t.Helper()
 					out, err := commandOutput(".", append([]string{cli, "acquire", "lab", "--lease", "1m", "--addr", nodes[0].nativeAddr}, args...)...)
@@ -28,7 +28,7 @@ func TestPoolsBeginWithTheirClusterVersion(t *testing.T) {
 				for i, n := range nodes {
 					refuses(currentVersion.cliPath(), []string{"0.4.0", "n2 runs an older release", "n3 runs an older release"}[i], "--resource", "*")
 					n.stop(syscall.SIGTERM)
-					n.start(currentVersion, journalAlways)
+					n.start(currentVersion, env...)
 					awaitSync(nodes)
 					if i == 0 {
 						nodes[0].post(http.StatusConflict, add)
@@ -40,7 +40,7 @@ func TestPoolsBeginWithTheirClusterVersion(t *testing.T) {
 				nodes[0].post(http.StatusOK, "/v1/disable?key=lab&resource=b&reason=battery")
 				for range 2 { // the second start reads a snapshot
 					stopNodes(nodes, syscall.SIGKILL)
-					startNodes(nodes, currentVersion, journalAlways)
+					startNodes(nodes, currentVersion, env...)
 					var view struct {
 						Resources []struct{ Name, State, Reason string }
 					}
