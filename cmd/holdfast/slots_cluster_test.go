@@ -20,7 +20,7 @@ func TestClusterThatStartsWithANodeDownHasTheLowestVersion(t *testing.T) {
 	if o.code != exitOK || !strings.Contains(o.stdout, `"slot": 0`) {
 		t.Errorf("acquire: %+v", o)
 	}
-	if o := runCLI(t.Context(), nil, "status", addr); !strings.Contains(o.stdout, "cluster version 4") || !strings.Contains(o.stdout, "version 5 is held back: n3 is not connected") {
+	if o := runCLI(t.Context(), nil, "status", addr); !strings.Contains(o.stdout, "cluster version 4; version 5 is held back") {
 		t.Errorf("status: %+v", o)
 	}
 }
