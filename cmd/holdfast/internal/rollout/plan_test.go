@@ -263,6 +263,7 @@ func TestCAChangesInSteps(t *testing.T) {
 func TestStepsShowValuesButNoSecret(t *testing.T) {
 	for line, want := range map[string]string{
 		"HOLDFAST_MAX_KEYS=9":                    "(unset) -> 9",
+		"HOLDFAST_MAX_WAITERS_PER_KEY=9":         "(unset) -> 9",
 		"HOLDFAST_TLS_CA=/other":                 "/etc/holdfast/ca.crt -> /other",
 		"HOLDFAST_TLS_CA=":                       "/etc/holdfast/ca.crt -> (unset)",
 		"HOLDFAST_AUTH_TOKEN=hunter2":            "(unset) -> (hidden)",

@@ -90,7 +90,7 @@ func describeFiles(have, want Config, files []string) (descriptions []string) {
 }
 
 // sensitivePattern matches NAME=VALUE if the value may be a secret, also under a misspelt name or by mistake.
-var sensitivePattern = regexp.MustCompile(`(?i)^\w*(AUTH|SECR|TOKE?N|PASS|KEY=)|@|-----BEGIN `)
+var sensitivePattern = regexp.MustCompile(`(?i)^\w*(AUTH|SECR|TOKE?N|PASS|(TLS|API)_?KEY)|@|-----BEGIN `)
 
 // display returns the value of a setting for a plan. Nothing is known about the variables of other programs.
 func (c Config) display(setting string) string {
