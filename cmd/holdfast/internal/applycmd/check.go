@@ -72,12 +72,13 @@ func (r *run) check(step rollout.Step, expected reach) error {
 		config = r.runningConfig(step)
 	}
 	for deadline := time.Now().Add(retryPeriod); ; time.Sleep(pollInterval) {
+		isLast := time.Now().After(deadline) // behind a firewall, one probe can outlast the period
 		problems, warnings := judge(r.probe(step.Node, r.targets(config)), expected)
 		switch {
 		case len(problems) == 0:
 			r.warn(step.Node, strings.Join(warnings, "\n"))
 			return r.change(step, "", "confirm")
-		case time.Now().After(deadline):
+		case isLast:
 			return fmt.Errorf("clients cannot connect to %s:\n  %s\n%s\nCorrect the addresses or certificates in its folder. "+
 				"If the change is meant, give it to the clients and to admin.env first", step.Node, strings.Join(problems, "\n  "), r.undo(step, expected))
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"holdfast/cmd/holdfast/internal/cli"
 	"holdfast/cmd/holdfast/internal/clusterdir"
@@ -97,6 +98,44 @@ func TestClientsMustStillConnect(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A firewall that drops the operator's packets makes one probe outlast the retry period.
+func TestSlowProbeIsRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t)
+		var failoverEnd time.Time
+		l.fault = func(entry string) bool {
+			if entry == "restart a" {
+				failoverEnd = time.Now().Add(time.Second)
+			}
+			return true
+		}
+		l.network = func(place string, ping *cli.PingResult) {
+			if place == "" {
+				time.Sleep(2 * retryPeriod)
+				ping.Error = "timed out"
+			} else if time.Now().Before(failoverEnd) {
+				ping.Error = "no active node"
+			}
+		}
+		output, log := l.apply()
+		expect(t, output, log, "restart a", restartOfAll)
+	})
+}
+
+func TestRevocationIsNotRestored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t)
+		l.revokeToken("bad")
+		l.nodes["a"].files["node.crt"] = "bad" // an interrupted run has installed it
+		l.nodes["a"].expected = strings.Repeat(string(fromOperator), 4)
+		output, log := l.apply()
+		expect(t, output, log, "ERROR reload a: clients cannot connect", strings.Replace(reloadOfAll, "reload a", "reload a, restore a", 1))
+		if tokens := l.nodes["a"].files["tokens"]; tokens != "" {
+			t.Errorf("a has %q", tokens)
+		}
+	})
 }
 
 func TestInterruptedCheckIsRepeated(t *testing.T) {
