@@ -70,7 +70,7 @@ is refused, a node cannot be reached, or a step has failed.`,
 				}
 			}
 			r.dial = func(host string) connection { return newSession(cmd.Context(), user, host) }
-			r.pingHere = func(addr string) *cli.PingResult { return pingFromHere(cmd.Context(), r.admin, addr) }
+			r.pingHere = func(addr string) *cli.PingResult { return r.pingFromHere(cmd.Context(), addr) }
 			defer r.close()
 			cli.CatchSIGPIPE()
 			return r.apply(cmd.Context())

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"holdfast/cmd/holdfast/internal/cli"
 	"holdfast/cmd/holdfast/internal/clusterdir"
@@ -191,10 +192,13 @@ func (r *run) ping(place, addr string) *cli.PingResult {
 }
 
 // pingFromHere is holdfast ping in a shell that has only the variables of admin.env.
-func pingFromHere(ctx context.Context, admin clusterdir.Admin, addr string) *cli.PingResult {
-	environ := []string{connenv.AuthToken + "=" + admin.Token}
+func (r *run) pingFromHere(ctx context.Context, addr string) *cli.PingResult {
+	if host := hostOf(addr); r.nodeAt(addr) != "" && !connenv.IsLoopback(host) && isThisMachine(ctx, host) {
+		return &cli.PingResult{Error: "apply runs on that machine"} // where loopback works, and no firewall applies
+	}
+	environ := []string{connenv.AuthToken + "=" + r.admin.Token}
 	for _, name := range []string{connenv.TLSOn, connenv.TLSCA, connenv.TLSCert, connenv.TLSKey, connenv.TLSServerName} {
-		environ = append(environ, name+"="+admin.Env[name])
+		environ = append(environ, name+"="+r.admin.Env[name])
 	}
 	app := cli.NewApp("apply", environ, io.Discard, io.Discard)
 	app.Conn.Addrs = addr
@@ -203,4 +207,15 @@ func pingFromHere(ctx context.Context, admin clusterdir.Admin, addr string) *cli
 		return &cli.PingResult{Error: err.Error()}
 	}
 	return cli.PingAll(ctx, t, 1, 0)[0]
+}
+
+// isThisMachine asks for the route to host, and sends it nothing.
+func isThisMachine(ctx context.Context, host string) bool {
+	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "udp", net.JoinHostPort(host, "1"))
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	from, to := conn.LocalAddr().(*net.UDPAddr).IP, conn.RemoteAddr().(*net.UDPAddr).IP
+	return to.IsLoopback() || to.Equal(from)
 }

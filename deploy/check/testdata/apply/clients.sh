@@ -37,6 +37,12 @@ is_restored n3 n2 'sed -i s/=:7620/=7620/ */env' 'on the node, db7:7620'
 as_root n3 'sed -i "s/^10.0.0.3 /127.0.1.1 /" /etc/hosts'
 is_restored n3 n2 'sed -i s/=:7620/=db7:7620/ n3/env' 'listens only on loopback'
 as_root n3 'ip rule delete pref 10'
+# There, the operator's machine is not another one.
+as_user 'sed -i s/=:7620/=db7:7620/ cluster/n3/env'
+output=$(as_root n3 "setpriv --reuid deploy --regid deploy --clear-groups bin/$apply" 2>&1) && fail "it has succeeded: $output"
+printed 'listens only on loopback'
+printed 'running with its previous files'
+as_user 'sed -i s/=db7:7620/=:7620/ cluster/n3/env'
 
 # A new node.
 succeeds 'holdfast setup cluster --add n4=10.0.0.4; sed -i s/=:7620/=7620/ cluster/n4/env'
