@@ -11,6 +11,8 @@ import (
 	"net"
 	"slices"
 	"time"
+
+	"holdfast/cmd/holdfast/internal/rollout"
 )
 
 const (
@@ -52,13 +54,13 @@ func newAuthority(now time.Time) (authority, pair, error) {
 }
 
 // newNodePair returns a key and a certificate for the node's host and for further names.
-func (ca authority) newNodePair(n node, names []string, now time.Time) (pair, error) {
+func (ca authority) newNodePair(n rollout.Peer, names []string, now time.Time) (pair, error) {
 	key, keyPEM, err := newKey()
 	if err != nil {
 		return pair{}, err
 	}
-	identity := &x509.Certificate{Subject: pkix.Name{CommonName: n.name}, PublicKey: key.Public()}
-	cert, err := ca.issue(identity, append([]string{n.host}, names...), now)
+	identity := &x509.Certificate{Subject: pkix.Name{CommonName: n.Name}, PublicKey: key.Public()}
+	cert, err := ca.issue(identity, append([]string{n.Host}, names...), now)
 	return pair{cert, keyPEM}, err
 }
 

@@ -1,12 +1,12 @@
 package setupcmd
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"net"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
@@ -14,7 +14,6 @@ import (
 	"holdfast/cmd/holdfast/internal/rollout"
 	"holdfast/internal/auth"
 	"holdfast/internal/base/explain"
-	"holdfast/internal/base/parse"
 )
 
 // The files that are named in more than one place.
@@ -35,7 +34,7 @@ var clusterFiles = []string{caCertFile, caKeyFile, secretFile, tokensFile, admin
 // cluster describes a new cluster. dir is absolute.
 type cluster struct {
 	dir      string
-	nodes    []node
+	nodes    rollout.Peers
 	names    []string // further names of every node's certificate
 	maxLease time.Duration
 }
@@ -66,12 +65,12 @@ func (c cluster) files(now time.Time) ([]file, error) {
 			return nil, err
 		}
 		files = append(files,
-			file{n.name, "", folder},
-			file{filepath.Join(n.name, rollout.EnvFile), c.nodeEnv(n), private},
-			file{filepath.Join(n.name, caCertFile), caPair.cert, public},
-			file{filepath.Join(n.name, nodeCertFile), pair.cert, public},
-			file{filepath.Join(n.name, nodeKeyFile), pair.key, private},
-			file{filepath.Join(n.name, secretFile), secret, private})
+			file{n.Name, "", folder},
+			file{filepath.Join(n.Name, rollout.EnvFile), fmt.Sprintf(nodeEnvFormat, n.Name, c.nodes, explain.ShortDuration(c.maxLease)), private},
+			file{filepath.Join(n.Name, caCertFile), caPair.cert, public},
+			file{filepath.Join(n.Name, nodeCertFile), pair.cert, public},
+			file{filepath.Join(n.Name, nodeKeyFile), pair.key, private},
+			file{filepath.Join(n.Name, secretFile), secret, private})
 	}
 	return files, nil
 }
@@ -104,14 +103,6 @@ HOLDFAST_TLS_KEY=/etc/holdfast/node.key
 HOLDFAST_TLS_CA=/etc/holdfast/ca.crt
 `
 
-func (c cluster) nodeEnv(self node) string {
-	var peers rollout.Peers
-	for _, n := range c.nodes {
-		peers = append(peers, n.peer("https", strconv.Itoa(parse.HTTPPort)))
-	}
-	return fmt.Sprintf(nodeEnvFormat, self.name, peers, explain.ShortDuration(c.maxLease))
-}
-
 const adminEnvFormat = `# For the operator's shell: . ./admin.env
 # Correct the two paths if you move this folder.
 export HOLDFAST_ADDRS=%s
@@ -124,14 +115,11 @@ func (c cluster) adminEnv() string {
 }
 
 // addresses returns the value of HOLDFAST_ADDRS, for a shell. listenAddrs has each node's HOLDFAST_NATIVE_ADDR by its name.
-func addresses(nodes []node, listenAddrs map[string]string) string {
+func addresses(nodes rollout.Peers, listenAddrs map[string]string) string {
 	var hosts []string
 	for _, n := range nodes {
-		host := n.bracketedHost()
-		if _, port, err := net.SplitHostPort(listenAddrs[n.name]); err == nil && port != "7620" {
-			host += ":" + port
-		}
-		hosts = append(hosts, host)
+		_, port, _ := net.SplitHostPort(listenAddrs[n.Name]) // empty if it has none
+		hosts = append(hosts, strings.TrimSuffix(net.JoinHostPort(n.Host, cmp.Or(port, "7620")), ":7620"))
 	}
 	return quote(strings.Join(hosts, ","))
 }

@@ -21,8 +21,8 @@ import (
 type memberChange struct {
 	dir     string
 	old     rollout.Folder
-	kept    []node        // with their hosts
-	added   []node        // including those with a new host
+	kept    rollout.Peers // with their hosts
+	added   rollout.Peers // including those with a new host
 	peers   rollout.Peers // after the change
 	removed []string      // for good
 
@@ -45,39 +45,33 @@ func newMemberChange(dir string, f rollout.Folder, add, remove []string) (c memb
 			return c, fmt.Errorf("--remove: the cluster has no node %q", name)
 		}
 	}
-	for _, peer := range f.Peers() {
-		if !slices.Contains(remove, peer.Name) {
-			c.kept = append(c.kept, node{peer.Name, peer.Host})
-		}
-	}
+	c.kept = slices.DeleteFunc(slices.Clone(f.Peers()), func(p rollout.Peer) bool { return slices.Contains(remove, p.Name) })
 	if len(c.kept) == 0 {
 		return c, errors.New("--remove: keep one node until the new ones have joined")
 	}
 	for _, n := range c.kept {
-		if slices.ContainsFunc(add, func(arg string) bool { return strings.HasPrefix(arg, n.name+"=") }) {
-			return c, fmt.Errorf("--add: %[1]s exists; to give it another machine, write --remove %[1]s --add %[1]s=HOST", n.name)
+		if slices.ContainsFunc(add, func(arg string) bool { return strings.HasPrefix(arg, n.Name+"=") }) {
+			return c, fmt.Errorf("--add: %[1]s exists; to give it another machine, write --remove %[1]s --add %[1]s=HOST", n.Name)
 		}
 	}
-	all, err := appendNodes(slices.Clone(c.kept), add)
+	all, err := appendNodes(slices.Clone(c.kept), add, f.Peers()[0])
 	if err != nil {
 		return c, fmt.Errorf("--add: %w", err)
 	}
 	c.added = all[len(c.kept):]
 	c.peers = slices.Clone(f.Peers())
 	for _, n := range c.added {
-		if config, found := c.earlier[n.name]; found && !c.peers.Has(n.name) {
-			isLater := func(p rollout.Peer) bool { return !slices.Contains(c.order[:slices.Index(c.order, n.name)+1], p.Name) }
+		if config, found := c.earlier[n.Name]; found && !c.peers.Has(n.Name) {
+			isLater := func(p rollout.Peer) bool { return !slices.Contains(c.order[:slices.Index(c.order, n.Name)+1], p.Name) }
 			c.peers = slices.Insert(c.peers, slices.IndexFunc(append(slices.Clone(c.peers), rollout.Peer{}), isLater), config.Self())
 		}
-		if i := c.peers.Index(n.name); i >= 0 {
-			c.peers[i].Host = n.host
+		if i := c.peers.Index(n.Name); i >= 0 {
+			c.peers[i].Host = n.Host
 		} else {
-			c.peers = append(c.peers, n.peer(c.peers[0].Scheme, c.peers[0].Port))
+			c.peers = append(c.peers, n)
 		}
 	}
-	c.removed = slices.DeleteFunc(slices.Clone(remove), func(name string) bool {
-		return slices.ContainsFunc(c.added, func(n node) bool { return n.name == name })
-	})
+	c.removed = slices.DeleteFunc(slices.Clone(remove), c.added.Has)
 	c.peers = slices.DeleteFunc(c.peers, func(p rollout.Peer) bool { return slices.Contains(c.removed, p.Name) })
 	for i, peer := range f.Peers() {
 		if f.Nodes[0].Mode() != "raft" && c.peers.Has(peer.Name) && c.peers.Index(peer.Name) != i {
@@ -90,12 +84,12 @@ func newMemberChange(dir string, f rollout.Folder, add, remove []string) (c memb
 // sharedNames returns the names that the certificates of all kept nodes have, such as a load balancer's.
 func (c memberChange) sharedNames(ca authority) (shared []string, err error) {
 	for i, n := range c.kept {
-		cert, err := readNodeCertificate(filepath.Join(c.dir, n.name), ca)
+		cert, err := readNodeCertificate(filepath.Join(c.dir, n.Name), ca)
 		if err != nil {
 			return nil, err
 		}
 		if i == 0 {
-			shared = slices.DeleteFunc(namesOf(cert), func(name string) bool { return name == n.host })
+			shared = slices.DeleteFunc(namesOf(cert), func(name string) bool { return name == n.Host })
 		}
 		shared = slices.DeleteFunc(shared, func(name string) bool { return !slices.Contains(namesOf(cert), name) })
 	}
@@ -108,7 +102,7 @@ func (c memberChange) model(name string) rollout.Config {
 	if config, found := c.earlier[name]; found {
 		return config
 	}
-	model := c.old.Nodes[c.old.Peers().Index(c.kept[0].name)]
+	model := c.old.Nodes[c.old.Peers().Index(c.kept[0].Name)]
 	for _, setting := range []string{"HOLDFAST_ADVERTISE_NATIVE", "HOLDFAST_ADVERTISE_HTTP"} {
 		differs := func(other rollout.Config) bool { return other.Settings[setting] != model.Settings[setting] }
 		if slices.ContainsFunc(c.old.Nodes, differs) {
@@ -130,19 +124,19 @@ func (c memberChange) issue(ca authority, names []string, now time.Time) (create
 		if err != nil {
 			return nil, nil, err
 		}
-		if c.old.Peers().Has(n.name) {
-			replaced = append(replaced, file{filepath.Join(n.name, nodeCertFile), pair.cert, public}, file{filepath.Join(n.name, nodeKeyFile), pair.key, private})
+		if c.old.Peers().Has(n.Name) {
+			replaced = append(replaced, file{filepath.Join(n.Name, nodeCertFile), pair.cert, public}, file{filepath.Join(n.Name, nodeKeyFile), pair.key, private})
 			continue
 		}
-		model := c.model(n.name)
-		content := maps.Clone(model.With(rollout.NodeSetting, n.name).With(rollout.PeersSetting, c.peers.String()).Files)
-		if model.Self().Host != n.host || model.Name() != n.name || len(names) > 0 {
+		model := c.model(n.Name)
+		content := maps.Clone(model.With(rollout.NodeSetting, n.Name).With(rollout.PeersSetting, c.peers.String()).Files)
+		if model.Self().Host != n.Host || model.Name() != n.Name || len(names) > 0 {
 			content[nodeCertFile], content[nodeKeyFile] = pair.cert, pair.key
 		}
 		delete(content, tokensFile)
-		created = append(created, file{n.name, "", folder})
+		created = append(created, file{n.Name, "", folder})
 		for _, name := range slices.Sorted(maps.Keys(content)) {
-			created = append(created, file{filepath.Join(n.name, name), content[name], private})
+			created = append(created, file{filepath.Join(n.Name, name), content[name], private})
 		}
 	}
 	return created, replaced, nil
@@ -152,10 +146,8 @@ var addressesPattern = regexp.MustCompile(`(?m)^export HOLDFAST_ADDRS=.*$`)
 
 // write creates and replaces those files, changes the lists, and puts the folders of the removed nodes aside.
 func (c memberChange) write(created, replaced []file) error {
-	var nodes []node
 	listenAddrs := map[string]string{}
 	for _, peer := range c.peers {
-		nodes = append(nodes, node{peer.Name, peer.Host})
 		config := c.model(peer.Name)
 		if i := c.old.Peers().Index(peer.Name); i >= 0 {
 			config = c.old.Nodes[i]
@@ -168,7 +160,7 @@ func (c memberChange) write(created, replaced []file) error {
 	if err != nil {
 		return err
 	}
-	replaced = append(replaced, file{adminEnvFile, addressesPattern.ReplaceAllLiteralString(adminEnv, "export HOLDFAST_ADDRS="+addresses(nodes, listenAddrs)), private})
+	replaced = append(replaced, file{adminEnvFile, addressesPattern.ReplaceAllLiteralString(adminEnv, "export HOLDFAST_ADDRS="+addresses(c.peers, listenAddrs)), private})
 	if err := createAll(c.dir, created); err != nil {
 		return err
 	}
@@ -183,7 +175,7 @@ func (c memberChange) write(created, replaced []file) error {
 func (c memberChange) putAside() (err error) {
 	aside := filepath.Join(c.dir, clusterdir.RemovedDir)
 	for _, n := range c.added {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(aside, n.name)))
+		err = errors.Join(err, os.RemoveAll(filepath.Join(aside, n.Name)))
 	}
 	for _, name := range c.removed {
 		err = errors.Join(err, os.MkdirAll(aside, folder.Perm()),

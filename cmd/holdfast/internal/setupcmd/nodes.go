@@ -25,41 +25,26 @@ var (
 	numberPattern   = regexp.MustCompile(`^(\d+|0x[0-9a-f]*)$`)
 )
 
-// node is a member of the cluster. host is a DNS name in lower case, or an IP address without brackets.
-type node struct{ name, host string }
-
-// bracketedHost returns the host as it is written before a port.
-func (n node) bracketedHost() string {
-	if strings.Contains(n.host, ":") {
-		return "[" + n.host + "]"
-	}
-	return n.host
+func isLoopback(host string) bool {
+	ip, _ := netip.ParseAddr(host) // the zero address is not a loopback address
+	return ip.IsLoopback() || host == "localhost"
 }
 
-func (n node) isLoopback() bool {
-	ip, _ := netip.ParseAddr(n.host) // the zero address is not a loopback address
-	return ip.IsLoopback() || n.host == "localhost"
-}
-
-func (n node) peer(scheme, port string) rollout.Peer {
-	return rollout.Peer{Name: n.name, Scheme: scheme, Host: n.host, Port: port}
-}
-
-// appendNodes appends the nodes of NAME=HOST arguments.
-func appendNodes(nodes []node, args []string) ([]node, error) {
+// appendNodes appends the nodes of NAME=HOST arguments, with the scheme and the port of model.
+func appendNodes(nodes rollout.Peers, args []string, model rollout.Peer) (_ rollout.Peers, err error) {
 	for _, arg := range args {
-		n, err := parseNode(arg)
-		if err != nil {
+		n := model
+		if n.Name, n.Host, err = parseNode(arg); err != nil {
 			return nil, err
 		}
 		for _, other := range nodes {
 			switch {
-			case strings.EqualFold(other.name, n.name): // some file systems ignore case
-				return nil, fmt.Errorf("the name %s is given twice", n.name)
-			case other.host == n.host:
-				return nil, fmt.Errorf("%s and %s have the same host; each node needs a machine of its own", other.name, n.name)
-			case other.isLoopback() != n.isLoopback():
-				return nil, fmt.Errorf("only one of %s and %s is a loopback address, so the nodes could not reach each other", other.host, n.host)
+			case strings.EqualFold(other.Name, n.Name): // some file systems ignore case
+				return nil, fmt.Errorf("the name %s is given twice", n.Name)
+			case other.Host == n.Host:
+				return nil, fmt.Errorf("%s and %s have the same host; each node needs a machine of its own", other.Name, n.Name)
+			case isLoopback(other.Host) != isLoopback(n.Host):
+				return nil, fmt.Errorf("only one of %s and %s is a loopback address, so the nodes could not reach each other", other.Host, n.Host)
 			}
 		}
 		nodes = append(nodes, n)
@@ -77,24 +62,23 @@ func checkSize(nodes int) error {
 	return nil
 }
 
-func parseNode(arg string) (node, error) {
+func parseNode(arg string) (name, host string, err error) {
 	if strings.Contains(arg, "@") {
-		return node{}, fmt.Errorf("a node %w; write only NAME=HOST", parse.ErrLogin)
+		return "", "", fmt.Errorf("a node %w; write only NAME=HOST", parse.ErrLogin)
 	}
 	name, text, found := strings.Cut(parse.Trim(arg), "=")
 	switch {
 	case !found:
-		return node{}, fmt.Errorf("%q: write NAME=HOST, as in n1=n1.example", arg)
+		return "", "", fmt.Errorf("%q: write NAME=HOST, as in n1=n1.example", arg)
 	case !nodeNamePattern.MatchString(name):
-		return node{}, fmt.Errorf("%q: a name is 1 to 63 letters, digits and _.- and does not start with . or -", arg)
+		return "", "", fmt.Errorf("%q: a name is 1 to 63 letters, digits and _.- and does not start with . or -", arg)
 	case slices.Contains(clusterFiles, strings.ToLower(name)):
-		return node{}, fmt.Errorf("%q: the name %s is that of a file in DIR", arg, name)
+		return "", "", fmt.Errorf("%q: the name %s is that of a file in DIR", arg, name)
 	}
-	host, err := parseHost(text)
-	if err != nil {
-		return node{}, fmt.Errorf("%q: %w", arg, err)
+	if host, err = parseHost(text); err != nil {
+		return "", "", fmt.Errorf("%q: %w", arg, err)
 	}
-	return node{name, host}, nil
+	return name, host, nil
 }
 
 // parseHost returns the one spelling of a host that every client matches with a certificate.

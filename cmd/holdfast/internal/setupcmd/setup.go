@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
@@ -13,7 +14,9 @@ import (
 
 	"holdfast/cmd/holdfast/internal/cli"
 	"holdfast/cmd/holdfast/internal/clusterdir"
+	"holdfast/cmd/holdfast/internal/rollout"
 	"holdfast/internal/base/explain"
+	"holdfast/internal/base/parse"
 )
 
 // defaultLease is the server's default lease, which the maximum must allow.
@@ -121,7 +124,7 @@ func (s *setup) report(done, applyFlags string) {
 }
 
 func (s *setup) runCreate(cmd *cobra.Command) error {
-	nodes, err := appendNodes(nil, s.nodes)
+	nodes, err := appendNodes(nil, s.nodes, rollout.Peer{Scheme: "https", Port: strconv.Itoa(parse.HTTPPort)})
 	if err == nil {
 		err = checkSize(len(nodes))
 	}
