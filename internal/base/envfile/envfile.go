@@ -63,10 +63,9 @@ func Parse(text string) (all []Assignment, err error) {
 			value += "\n" + strings.Join(lines[i+1:i+1+more], "\n")
 			i += more
 		}
-		if a.Value, err = unquote(a.Name, value); err != nil {
+		if a.Value, a.WithComment, err = unquote(a.Name, value); err != nil {
 			return nil, fmt.Errorf("line %d: %w", a.Line, err)
 		}
-		a.WithComment = withComment(value)
 		a.LastLine = i + 1
 		all = append(all, a)
 	}
@@ -94,38 +93,31 @@ func openingQuote(text string) string {
 	return ""
 }
 
-// withComment returns Assignment.WithComment for the valid right side of an assignment.
-func withComment(text string) string {
-	if quote := openingQuote(text); quote != "" {
-		if inside, comment, _ := strings.Cut(parse.Trim(text)[1:], quote); comment != "" {
-			return parse.Trim(inside + parse.Trim(comment))
-		}
-	} else if inlineCommentPattern.MatchString(text) {
-		return parse.Trim(text)
-	}
-	return ""
-}
-
-// unquote returns the value on the right side of an assignment.
-func unquote(name, text string) (string, error) {
+// unquote returns the value on the right side of an assignment, and Assignment.WithComment.
+func unquote(name, text string) (value, withComment string, err error) {
 	value, quote := inlineCommentPattern.ReplaceAllString(text, ""), openingQuote(text)
 	switch {
 	case quote != "":
 		inside, rest, closed := strings.Cut(parse.Trim(text)[1:], quote)
 		if !closed || parse.Trim(inlineCommentPattern.ReplaceAllString(rest, "")) != "" {
-			return "", errors.New("unbalanced quotes")
+			return "", "", errors.New("unbalanced quotes")
 		}
 		value = inside
+		if rest != "" {
+			withComment = inside + parse.Trim(rest)
+		}
 	case strings.IndexAny(parse.Trim(value), "“”„‘’") == 0:
-		return "", errors.New("typographic quotes; use plain ones")
+		return "", "", errors.New("typographic quotes; use plain ones")
 	case value != text && (name == "HOLDFAST_CLUSTER_SECRET" || (name == "HOLDFAST_AUTH_TOKEN" && parse.Trim(value) == "")):
-		return "", errors.New("# could start a comment or be part of the secret; put the secret in quotes")
+		return "", "", errors.New("# could start a comment or be part of the secret; put the secret in quotes")
+	case value != text:
+		withComment = text
 	}
 	if embeddedSettingPattern.MatchString(value) {
-		return "", errors.New("two settings run together; put each on its own line")
+		return "", "", errors.New("two settings run together; put each on its own line")
 	}
 	if quote != "'" && HasPrefix(name) && expansionPattern.MatchString(filepath.ToSlash(value)) { // on Windows, a backslash escapes nothing
-		return "", errors.New("variables and backslashes are not expanded; write the value itself, or put it in single quotes")
+		return "", "", errors.New("variables and backslashes are not expanded; write the value itself, or put it in single quotes")
 	}
-	return parse.Trim(value), nil
+	return parse.Trim(value), parse.Trim(withComment), nil
 }

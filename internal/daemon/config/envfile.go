@@ -5,7 +5,6 @@ import (
 
 	"holdfast/internal/base/envfile"
 	"holdfast/internal/base/parse"
-	"holdfast/internal/base/textfile"
 )
 
 const maxFileBytes = 1 << 20
@@ -18,11 +17,8 @@ func (s *Settings) readConfigFile(name string) sourceLayer {
 	if name == "" {
 		return l
 	}
-	data, err := textfile.Read(name, maxFileBytes)
+	data, err := s.sources.readFile(name)
 	if err != nil {
-		if s.sources.isServiceFile(name) {
-			err = adviseOnServiceFile(name, err)
-		}
 		s.addProblem("--config", "%w", err)
 		s.fileUnread = true
 		return l

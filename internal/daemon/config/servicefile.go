@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -29,15 +30,18 @@ func (s *Settings) AwaitsStateDir() bool {
 	return s.sources.ServiceFile != "" && own != "" && errors.Is(err, os.ErrNotExist) && Within(string(s.DataDir), own)
 }
 
-// adviseOnServiceFile adds the step to take to an error from reading the service's file.
-func adviseOnServiceFile(name string, err error) error {
+// readFile returns the text of a settings file. For that of the service, an error has the step to take.
+func (src *Sources) readFile(name string) ([]byte, error) {
+	data, err := textfile.Read(name, maxFileBytes)
 	switch {
+	case err == nil || !src.isServiceFile(name):
+		return data, err
 	case errors.Is(err, os.ErrPermission):
-		return fmt.Errorf("%w; the service's user must read it: run 'chgrp holdfast %[2]s %[3]s && chmod g+rX %[2]s %[3]s'", err, filepath.Dir(name), name)
+		return nil, fmt.Errorf("%w; the service's user must read it: run 'chgrp holdfast %[2]s %[3]s && chmod g+rX %[2]s %[3]s'", err, filepath.Dir(name), name)
 	case errors.Is(err, os.ErrNotExist):
-		return fmt.Errorf("%w; restore the file or, for a node without settings, run 'install -D -g holdfast -m 640 /dev/null %s'", err, name)
+		return nil, fmt.Errorf("%w; restore the file or, for a node without settings, run 'install -D -g holdfast -m 640 /dev/null %s'", err, name)
 	}
-	return fmt.Errorf("%w; make it a regular file with the node's settings", err)
+	return nil, fmt.Errorf("%w; make it a regular file with the node's settings", err)
 }
 
 // checkServiceFile refuses the lines of the service's file that are not in force.
@@ -47,8 +51,9 @@ func (s *Settings) checkServiceFile() {
 		return
 	}
 	isConfig := s.sources.isServiceFile(s.sources.configFile)
-	all, err := readAssignments(name)
-	if err != nil && !isConfig && !errors.Is(err, os.ErrNotExist) { // otherwise readConfigFile reports it
+	data, readErr := s.sources.readFile(name)
+	all, parseErr := envfile.Parse(string(data))
+	if err := cmp.Or(readErr, parseErr); err != nil && !isConfig && !errors.Is(err, os.ErrNotExist) { // otherwise readConfigFile reports it
 		s.refuseAtStart(name, "%v", err)
 	}
 	for i, a := range all {
@@ -71,15 +76,6 @@ func (s *Settings) checkServiceFile() {
 			return
 		}
 	}
-}
-
-// readAssignments reads the service's file.
-func readAssignments(name string) ([]envfile.Assignment, error) {
-	data, err := textfile.Read(name, maxFileBytes)
-	if err != nil {
-		return nil, adviseOnServiceFile(name, err)
-	}
-	return envfile.Parse(string(data))
 }
 
 // isValidWithComment reports whether a node could have run with a's trailing comment as part of the value.
