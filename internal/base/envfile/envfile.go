@@ -21,6 +21,7 @@ var (
 	embeddedSettingPattern = regexp.MustCompile(`\bHOLDFAST_\w+=`)
 	expansionPattern       = regexp.MustCompile("\\$[\\w{($]|[\\\\`]")
 	inlineCommentPattern   = regexp.MustCompile(`[ \t]#.*`)
+	sensitivePattern       = regexp.MustCompile(`(?i)^\w*(AUTH|SECR|TOKE?N|PASS|(TLS|API)_?KEY)|@|-----BEGIN `)
 )
 
 // Assignment is one NAME=value of an env file.
@@ -38,6 +39,12 @@ func VariableName(text string) string {
 // HasPrefix reports whether name starts with HOLDFAST_. It ignores case, so that a lower-case
 // name is reported as a typo.
 func HasPrefix(name string) bool { return strings.HasPrefix(strings.ToUpper(name), "HOLDFAST_") }
+
+// MayBeSecret reports whether a value must not be printed, also under a misspelt name or after a mistake.
+// Nothing is known about the variables of other programs.
+func MayBeSecret(name, value string) bool {
+	return !HasPrefix(name) || sensitivePattern.MatchString(name+"="+value)
+}
 
 // ErrNotAssignment is the error for a line that assigns no variable.
 var ErrNotAssignment = errors.New("expected HOLDFAST_NAME=value")

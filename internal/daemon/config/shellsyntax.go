@@ -1,11 +1,11 @@
 package config
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
+	"holdfast/internal/base/envfile"
 	"holdfast/internal/base/parse"
 )
 
@@ -17,8 +17,6 @@ var (
 	onlyExpansionPattern = regexp.MustCompile(`(?s)^(?:` + shellExpansionExpr + `)+"?;?$`)
 	// secretSyntaxPattern matches an expansion within other text, quotes, a comment, and what another shell's echo leaves.
 	secretSyntaxPattern = regexp.MustCompile(`\$\{\w+\}|\$\(\w+[ )]|\$[A-Z]+_[A-Z_]{3}|^".*"$|^'.*'$|\s#|#\s|^-[ne] |\\n$`)
-	// sensitiveTextPattern matches NAME=VALUE if the value may hold a secret by mistake.
-	sensitiveTextPattern = regexp.MustCompile(`(?s)^\w*(SECRET|TOKEN|TLS_KEY)|@|-----BEGIN `)
 )
 
 // isOnlyExpansion reports whether a secret, or one of two cluster secrets, consists of what a shell would have replaced.
@@ -32,20 +30,6 @@ func isOnlyExpansion(name, value string) bool {
 	})
 }
 
-// shellSyntaxWarning returns a warning if a variable's value looks as if it was written for a shell, or "".
-func shellSyntaxWarning(name, value string, secret bool) string {
-	hint := parse.ShellSyntaxHint(value)
-	switch {
-	case secret && secretSyntaxPattern.MatchString(value):
-		return "the secret seems to include shell syntax, such as quotes, a comment or a variable, which is used literally; if that is a mistake, rotate it"
-	case secret || hint == "":
-		return ""
-	case sensitiveTextPattern.MatchString(name + "=" + value):
-		return "its value is used literally: " + hint
-	}
-	return fmt.Sprintf("%q is used literally: %s", value, hint)
-}
-
 // checkShellSyntax reports valid values that a shell would have changed. The --config file refuses those itself,
 // unless they are quoted on purpose.
 func (s *Settings) checkShellSyntax() {
@@ -53,11 +37,17 @@ func (s *Settings) checkShellSyntax() {
 		if !st.valid || (!st.isSecret() && strings.HasPrefix(st.source, sourceConfigPrefix)) {
 			continue
 		}
-		if st.isSecret() && isOnlyExpansion(st.name, st.rawText) {
+		switch hint := parse.ShellSyntaxHint(st.rawText); {
+		case st.isSecret() && isOnlyExpansion(st.name, st.rawText):
 			s.refuseAtStart(st.name, "the secret would be the literal text of a shell variable or command, which is easy to guess; "+
 				"use the secret itself, or name its file in %s_FILE", st.name)
-		} else if warning := shellSyntaxWarning(st.name, st.rawText, st.isSecret()); warning != "" {
-			s.addWarning(st.name, "%s", warning)
+		case st.isSecret() && secretSyntaxPattern.MatchString(st.rawText):
+			s.addWarning(st.name, "the secret seems to include shell syntax, such as quotes, a comment or a variable, which is used literally; if that is a mistake, rotate it")
+		case st.isSecret() || hint == "":
+		case envfile.MayBeSecret(st.name, st.rawText):
+			s.addWarning(st.name, "its value is used literally: %s", hint)
+		default:
+			s.addWarning(st.name, "%q is used literally: %s", st.rawText, hint)
 		}
 	}
 }

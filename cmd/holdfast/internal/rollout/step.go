@@ -2,7 +2,6 @@ package rollout
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -89,17 +88,14 @@ func describeFiles(have, want Config, files []string) (descriptions []string) {
 	return descriptions
 }
 
-// sensitivePattern matches NAME=VALUE if the value may be a secret, also under a misspelt name or by mistake.
-var sensitivePattern = regexp.MustCompile(`(?i)^\w*(AUTH|SECR|TOKE?N|PASS|(TLS|API)_?KEY)|@|-----BEGIN `)
-
-// display returns the value of a setting for a plan. Nothing is known about the variables of other programs.
+// display returns the value of a setting for a plan.
 func (c Config) display(setting string) string {
 	value, isSet := c.Settings[setting]
 	_, namesFile := c.Files[c.FileOf(setting)]
 	switch {
 	case !isSet:
 		return "(unset)"
-	case !namesFile && (!envfile.HasPrefix(setting) || sensitivePattern.MatchString(setting+"="+value)):
+	case !namesFile && envfile.MayBeSecret(setting, value):
 		return "(hidden)"
 	}
 	return strings.Join(strings.Fields(value), " ")
