@@ -112,12 +112,11 @@ func (r request) frames() string {
 			text.WriteString(frame("put " + encode(name) + " " + encode(content[start:min(start+chunkBytes, len(content))])))
 		}
 	}
-	var command strings.Builder
-	command.WriteString("run")
+	words := []string{"run"}
 	for _, arg := range r.args {
-		command.WriteString(" " + encode(arg))
+		words = append(words, encode(arg))
 	}
-	return text.String() + frame(command.String())
+	return text.String() + frame(strings.Join(words, " "))
 }
 
 func (s *session) run(r request) (reply, error) {

@@ -72,17 +72,13 @@ func (r *run) take(step rollout.Step, later []rollout.Step) (awaited string, err
 // startTogether starts the node of a step and those of the later steps that must start with it, once all
 // have their files. The starts run at once, so that neither a failure nor an interruption leaves one out.
 func (r *run) startTogether(step rollout.Step, later []rollout.Step) error {
-	steps := slices.DeleteFunc(slices.Clone(later), func(other rollout.Step) bool { return !other.StartsTogether })
-	for _, other := range steps {
-		r.progress(other.String())
-		if err := r.installFiles(other, r.expectation(other)); err != nil {
-			return fmt.Errorf("%s must start too: %w", other.Node, err)
+	steps := slices.DeleteFunc(append(slices.Clone(later), step), func(other rollout.Step) bool { return !other.StartsTogether })
+	for _, start := range steps {
+		r.progress(start.String())
+		if err := r.installFiles(start, r.expectation(start)); err != nil {
+			return fmt.Errorf("%s must start too: %w", start.Node, err)
 		}
 	}
-	if err := r.installFiles(step, r.expectation(step)); err != nil {
-		return err
-	}
-	steps = append(steps, step)
 	errs := make([]error, len(steps))
 	var wg sync.WaitGroup
 	for i, start := range steps {
