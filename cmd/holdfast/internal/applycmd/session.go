@@ -72,7 +72,9 @@ type session struct {
 // newSession logs in.
 func newSession(ctx context.Context, user, host string) connection {
 	ctx, cancel := context.WithCancel(ctx)
-	s := &session{cmd: exec.CommandContext(ctx, "ssh", append(sshArguments(ctx, user, host), remoteCommand)...), cancel: cancel, host: host}
+	args := sshArguments(ctx, user, host)
+	hasMaster := exec.CommandContext(ctx, "ssh", append([]string{"-O", "check"}, args...)...).Run() == nil
+	s := &session{cmd: exec.CommandContext(ctx, "ssh", append(args, remoteCommand)...), cancel: cancel, host: host}
 	s.cmd.Stderr = &s.stderr
 	s.cmd.WaitDelay = time.Second // a jump host's ssh, or a control master, can keep the pipes open
 	stdin, inErr := s.cmd.StdinPipe()
@@ -86,6 +88,15 @@ func newSession(ctx context.Context, user, host string) connection {
 	s.stdin = stdin
 	s.replies = bufio.NewScanner(stdout)
 	s.replies.Buffer(nil, maxReplyBytes)
+	// A control master has logged in already, so ssh prints no loggedIn, and applies none of our timeouts.
+	if hasMaster {
+		timer := time.AfterFunc(shellTimeout, cancel)
+		defer func() {
+			if !timer.Stop() {
+				s.err = fmt.Errorf("ssh's shared connection does not respond; end it with ssh -O exit %s, and apply again", strings.TrimPrefix(user+"@"+host, "@"))
+			}
+		}()
+	}
 	// A shell that reads this in place of remoteCommand has no size. It gets nothing else.
 	if size, err := s.exchange(frame(`echo "` + marker + `$size"`)); err == nil && size == "" {
 		s.close()

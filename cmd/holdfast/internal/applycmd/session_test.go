@@ -12,7 +12,7 @@ import (
 // useSSH puts a script in the place of ssh. With -G, it prints config.
 func useSSH(t *testing.T, config, script string) {
 	dir := t.TempDir()
-	if err := os.WriteFile(dir+"/ssh", []byte("#!/bin/sh\n[ \"$1\" != -G ] || exec echo "+config+"\n"+script), 0o755); err != nil {
+	if err := os.WriteFile(dir+"/ssh", []byte("#!/bin/sh\n[ \"$1\" != -O ] || exit 255\n[ \"$1\" != -G ] || exec echo "+config+"\n"+script), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))

@@ -18,6 +18,9 @@ for startup in 'exec sh' 'cat >/dev/null'; do
     as_root n2 "printf '#!/bin/sh\n$startup\n' | install /dev/stdin /usr/local/bin/shell; usermod --shell /usr/local/bin/shell deploy"
     fails "$apply --user deploy" 'n2 cannot be reached.*the login shell'
 done
+printf 'ControlPath /srv/workstation/.ssh/%%C\n' >>/srv/workstation/.ssh/config
+fails "ssh -MfN -o RemoteCommand=none deploy@10.0.0.2 &>/dev/null; $apply --user deploy" 'n2 cannot be reached.*ssh -O exit'
+as_user 'ssh -O exit deploy@10.0.0.2'
 
 # The previous release's program checks its own files.
 edit_fails 'echo export HOLDFAST_UI=off >>n3/env' 'line [0-9]+'
