@@ -4,6 +4,8 @@ apply='holdfast apply cluster'
 printf 'RequestTTY force\nRemoteCommand bash -l\n' >>/srv/workstation/.ssh/config
 as_root n1 'mount -o remount,bind,noexec /var; mount -o remount,bind,noexec /var/lib/dpkg'
 succeeds 'holdfast setup cluster n1=lock-a.test n2=10.0.0.2 n3=db7'
+# The upgrade leaves n1's env as it is. It writes those of the other nodes again, to hold the cluster version.
+as_user 'echo HOLDFAST_MAX_CLUSTER_VERSION=4 >>cluster/n1/env'
 succeeds "$apply --package holdfast-$OLD.deb"
 start_canary
 before=$(processes n1 n2 n3)
@@ -44,7 +46,8 @@ fails "echo GOMEMLIMIT=1GiB >>cluster/n1/env; $apply --package holdfast-$NEW.deb
 as_user 'cp env cluster/n1/env'
 [[ $(processes n1 n2 n3) == "$before" ]] || fail "a node has restarted"
 
-# A node without its settings gets them with the package.
+# A node without its settings gets them with the package, and a file that is written again becomes readable.
+as_root n2 'chmod 600 /etc/holdfast/env'
 as_root n1 'systemctl stop holdfastd; rm /etc/holdfast/env'
 succeeds "$apply --package holdfast-$NEW.deb"
 expect_settled 3 "$NEW"
