@@ -14,8 +14,9 @@ acquire() {
     curl -s --noproxy '*' -o /dev/null -w '%{http_code}' -H "X-Holdfast-Auth: $1" -X POST '127.0.0.1:7621/v1/acquire?key=kept&lease=600&try=true'
 }
 
+# override DIRECTIVES writes the drop-in. There is no journald, and a rollback needs 0.3.0's cluster version.
 override() {
-    printf '[Service]\nStandardOutput=append:%s\n%b\n' "$log" "$1" >"$unit.d/override.conf" # there is no journald
+    printf '[Service]\nStandardOutput=append:%s\n%b\nEnvironment=HOLDFAST_MAX_CLUSTER_VERSION=4\n' "$log" "$1" >"$unit.d/override.conf"
     systemctl daemon-reload
 }
 
