@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"flag"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -96,11 +98,13 @@ func appendTornWrite(t *testing.T, rnd *rand.Rand, file string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	half := b[len(b)-rnd.IntN(min(len(b), 200)):]
+	const lostBytes = 64 // they keep the write off a last record that ends with zeros
+	end := min(len(bytes.TrimRight(b, "\x00"))+lostBytes, len(b))
+	half := b[end-rnd.IntN(min(end, 200)) : end]
 	if rnd.IntN(2) == 0 {
 		half = make([]byte, rnd.IntN(5000)) // a file system may extend the file before it writes the data
 	}
-	if err := os.WriteFile(file, append(b, half...), 0o600); err != nil {
+	if err := os.WriteFile(file, slices.Concat(b[:end], half, b[min(end+len(half), len(b)):]), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -275,7 +279,7 @@ func TestDamagedJournalIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := launchProcess(t, "HOLDFAST_DATA_DIR="+dir, "HOLDFAST_JOURNAL=always")
-	if code := d.waitForExit(t); code != exitFailed || !strings.Contains(d.log.Text(), "journal is damaged: it ends before its snapshot does; restore the file, or move it away") {
+	if code := d.waitForExit(t); code != exitFailed || !strings.Contains(d.log.Text(), "journal is damaged: it ends before its snapshot does; move it away") {
 		t.Errorf("exit code %d, log:\n%s", code, d.log.Text())
 	}
 }

@@ -14,6 +14,11 @@
 // file after a failed write or fsync, because a later fsync may succeed without making the earlier
 // data durable. It replaces only the journal that this process has read or written: see ErrForeign.
 //
+// # Zeros
+//
+// On ext4 and XFS, zeros follow the last record while the disk has ample space. A small write then changes
+// no metadata, which makes its fdatasync cheaper. A power failure can leave any of that write's sectors as zeros.
+//
 // # Record format
 //
 // The framing is that of LevelDB's log: records are split into checksummed chunks within 32 KiB

@@ -134,6 +134,8 @@ func (f *memoryFile) Sync() error {
 	return nil
 }
 
+func (f *memoryFile) Trim() error { return nil }
+
 func (f *memoryFile) Close() error {
 	f.closed = true
 	return nil

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -36,7 +37,8 @@ func recordEnd(offset, size int64) int64 {
 }
 
 // checkTail returns how many bytes follow the intact records, or an error if a later record starts among them. Each record
-// is fsynced before the next is written, so a crash can tear only the last.
+// is fsynced before the next is written, so a crash can tear only the last. Zeros that end with a block were written
+// ahead, and do not count.
 //
 // It tries every offset, because the library's reader skips the rest of a damaged block, and a damaged length no longer
 // leads to the next chunk.
@@ -45,6 +47,7 @@ func (p *recoveredFile) checkTail(f io.Reader) (int64, error) {
 		return 0, err
 	}
 	buf := make([]byte, blockBytes)
+	dataEnd := p.endOffset // after the last byte that is not zero
 	for offset := p.endOffset; ; {
 		n, err := io.ReadFull(f, buf[:blockBytes-offset%blockBytes])
 		for i := range n {
@@ -52,10 +55,16 @@ func (p *recoveredFile) checkTail(f io.Reader) (int64, error) {
 				return 0, fmt.Errorf("%w at offset %d", errMissingRecord, p.endOffset)
 			}
 		}
+		if data := bytes.TrimRight(buf[:n], "\x00"); len(data) > 0 {
+			dataEnd = offset + int64(len(data))
+		}
 		offset += int64(n)
-		if err == io.EOF || err == io.ErrUnexpectedEOF {
+		switch {
+		case err == io.EOF && offset%blockBytes == 0:
+			return dataEnd - p.endOffset, nil
+		case err == io.EOF || err == io.ErrUnexpectedEOF:
 			return offset - p.endOffset, nil
-		} else if err != nil {
+		case err != nil:
 			return 0, err
 		}
 	}

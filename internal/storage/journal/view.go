@@ -2,42 +2,36 @@ package journal
 
 import (
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 )
 
-// View is a read-only FileSystem that shows the journal as it was when NewView was called. Without
-// it, a reader beside the running node would take records appended between its passes for damage.
+// View is a read-only FileSystem for a reader beside the running node. It keeps showing the file that
+// it has opened, also when a compaction replaces that.
 type View struct {
 	FileSystem // nil: only Open can be called
 	file       *os.File
-	size       int64
 	err        error
 }
 
 // NewView opens the journal in dir. Open returns any error.
 func NewView(dir string) *View {
 	v := &View{}
-	if v.file, v.err = os.Open(filepath.Join(dir, journalName)); v.err == nil {
-		v.size, v.err = v.file.Seek(0, io.SeekEnd)
-	}
+	v.file, v.err = os.Open(filepath.Join(dir, journalName))
 	return v
 }
 
 // Open returns a reader of the journal.
 func (v *View) Open(string) (io.ReadCloser, error) {
-	return io.NopCloser(io.NewSectionReader(v.file, 0, v.size)), v.err
+	return io.NopCloser(io.NewSectionReader(v.file, 0, math.MaxInt64)), v.err
 }
 
-// isGrowing reports whether disk is a View of a journal that has grown since. Such a view can end in
-// the middle of a write.
-func isGrowing(disk FileSystem) bool {
-	v, ok := disk.(*View)
-	if !ok {
-		return false
-	}
-	info, err := v.file.Stat()
-	return err == nil && info.Size() > v.size
+// isBeingWritten reports whether the first record that was unreadable has become readable. What
+// followed the intact records was then neither a torn write nor damage, but a running node's work.
+func (l *Log) isBeingWritten() bool {
+	var again recoveredFile
+	return l.readFile(again.scanIntactRecords) == nil && again.numRecords > l.recovered.numRecords
 }
 
 // Close closes the journal.

@@ -1,27 +1,28 @@
 package journal
 
 import (
+	"bytes"
+	"errors"
 	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
-
-	"github.com/syndtr/goleveldb/leveldb/journal"
 )
 
-func TestViewIgnoresLaterWrites(t *testing.T) {
+func TestViewKeepsItsFileThroughACompaction(t *testing.T) {
 	path := filepath.Join(t.TempDir(), journalName)
-	write := func(text string) {
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+	replace := func(text string) {
+		if err := errors.Join(os.WriteFile(path+".1", []byte(text), 0o600), os.Rename(path+".1", path)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	write("first")
+	replace("first")
 	view := NewView(filepath.Dir(path))
 	defer view.Close()
-	write("first, second")
+	replace("second")
 	f, err := view.Open(journalName)
 	if err != nil {
 		t.Fatal(err)
@@ -31,29 +32,68 @@ func TestViewIgnoresLaterWrites(t *testing.T) {
 	}
 }
 
-func TestViewDoesNotWarnOfAWriteInProgress(t *testing.T) {
-	for _, grows := range []bool{false, true} {
-		dir := t.TempDir()
-		f, err := os.Create(filepath.Join(dir, journalName))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer f.Close()
-		record := make([]byte, fixedHeaderBytes, fixedHeaderBytes+2)
-		record[0], record[1] = formatVersion, flagSnapshotComplete
-		records := journal.NewWriter(f)
-		w, _ := records.Next()
-		w.Write(append(record, 1, 0))
-		records.Close()
-		f.WriteString("half a record")
-		view := NewView(dir)
-		defer view.Close()
-		if grows {
-			f.WriteString(", and the rest")
-		}
+// changingFS shows the next version of the journal to each pass, and then stays at the last.
+type changingFS struct {
+	FileSystem
+	versions [][]byte
+}
+
+func (c *changingFS) Open(string) (io.ReadCloser, error) {
+	data := c.versions[0]
+	if len(c.versions) > 1 {
+		c.versions = c.versions[1:]
+	}
+	return io.NopCloser(bytes.NewReader(data)), nil
+}
+
+// A running node writes between the passes of a check, and within them.
+func TestWritesDuringACheckAreNoDamage(t *testing.T) {
+	whole := frameRecords(rawRecord(1, 1), rawRecord(2, 1), rawRecord(3, 1), rawRecord(4, 1))
+	size := len(whole) / 4
+	upTo := func(end int) []byte { return withZeros(whole[:end]) }
+	overtaken := upTo(4 * size)
+	clear(overtaken[size : 2*size])
+	damaged := func(data []byte) []byte { return withBitFlipped(data, size+10) }
+	for name, c := range map[string]struct {
+		versions [][]byte
+		want     error
+	}{
+		"records between the passes": {[][]byte{upTo(size), upTo(4 * size)}, nil},
+		"records within a pass":      {[][]byte{overtaken, upTo(4 * size)}, nil},
+		"half a record":              {[][]byte{upTo(size + 20), upTo(size + 20), upTo(2 * size)}, nil},
+		"a file without zeros":       {[][]byte{whole[:size+20], whole}, nil},
+		"damage as well":             {[][]byte{damaged(upTo(3 * size)), damaged(upTo(4 * size))}, errMissingRecord},
+	} {
 		var logged strings.Builder
-		if _, err := Open(Config{Disk: view, Log: slog.New(slog.NewTextHandler(&logged, nil))}); err != nil || strings.Contains(logged.String(), "last record") == grows {
-			t.Errorf("grows %t: error %v, log %q", grows, err, &logged)
+		_, err := Open(Config{Disk: &changingFS{versions: slices.Clone(c.versions)}, Log: slog.New(slog.NewTextHandler(&logged, nil))})
+		if !errors.Is(err, c.want) || logged.Len() > 0 {
+			t.Errorf("%s: error %v, log %q", name, err, &logged)
+		}
+	}
+}
+
+func TestViewBesideAWriter(t *testing.T) {
+	dir := t.TempDir()
+	w, o := startOnDisk(t, dir)
+	defer w.close()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for i := range 300 {
+			o.set(1, i)
+			w.step()
+		}
+	}()
+	for {
+		view := NewView(dir)
+		if _, err := Open(testConfig(view)); err != nil {
+			t.Error(err)
+		}
+		view.Close()
+		select {
+		case <-done:
+			return
+		default:
 		}
 	}
 }

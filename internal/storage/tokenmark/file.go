@@ -47,7 +47,7 @@ func readMark(path string) (uint64, error) {
 	}
 	mark, err := decodeMark(text)
 	if err != nil {
-		return 0, fmt.Errorf("token mark %s: %w; restore the file, or delete it if the clock was not set back "+
+		return 0, fmt.Errorf("token mark %s: %w; delete it if the clock was not set back "+
 			"since this node last ran: tokens then start at the clock", path, err)
 	}
 	return mark, nil

@@ -113,6 +113,7 @@ type file struct {
 	synced       *[]byte
 }
 
+func (f *file) Trim() error  { return nil }
 func (f *file) Close() error { return nil }
 
 func (f *file) Sync() error {
