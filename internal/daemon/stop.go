@@ -117,6 +117,9 @@ func (d *Daemon) shutdown(ctx context.Context) error {
 	// to mean that this process has exited.
 	d.closeLinks()
 
+	// Let the time until now count against the leases, even if the downtime cannot be measured.
+	d.node.StoreClock()
+
 	// Keep timers and the token high-water mark running until no client can get a grant.
 	d.stopBackground()
 	d.goroutines.Wait()

@@ -1,0 +1,32 @@
+package node
+
+import (
+	"time"
+
+	"holdfast/internal/locks"
+)
+
+// A restart resumes the clock from the last stored entry, plus the downtime if that can be measured.
+// A quiet node therefore stores entries without events, or its leases would start again after a reboot.
+
+// clockStoreInterval is the most that a crash adds to a lease, besides unmeasured downtime.
+const clockStoreInterval = 2 * time.Second
+
+// StoreClock stores the time now. Call it last before the journal is closed.
+func (n *Node) StoreClock() {
+	now := n.beginSection()
+	n.storeClockLocked(now)
+	n.finishSection()
+}
+
+// storeClockLocked stores nothing while no lease or wait is running.
+func (n *Node) storeClockLocked(now locks.Time) {
+	n.storeClockAt = now.Add(clockStoreInterval)
+	switch stats := n.table.Stats(); {
+	case stats.Held+stats.Waiters == 0:
+	case !n.linearizable:
+		n.appendJournalLocked(now, n.engine.Position(), nil)
+	case n.isActiveLocked():
+		n.engine.Barrier() // proposes an entry, which each node stores with its own clock
+	}
+}
