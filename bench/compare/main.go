@@ -36,7 +36,7 @@ func main() {
 	serveBaselineIfRequested()
 	var o options
 	flag.StringVar(&o.holdfastdPath, "holdfastd", "../bin/holdfastd", "the server to measure")
-	flag.StringVar(&o.baselinePath, "baseline", "", "add the holdfastd at this `path` to a single node's native workloads; in memory, the ratios are taken against it")
+	flag.StringVar(&o.baselinePath, "baseline", "", "add the holdfastd at this `path` to the native workloads; without Redis as the first row, the ratios are taken against it")
 	flag.StringVar(&o.repoRoot, "root", "..", "the repository, for the Python and JavaScript clients")
 	flag.IntVar(&o.rounds, "rounds", 5, "runs of each case")
 	flag.DurationVar(&o.duration, "duration", 1500*time.Millisecond, "measured time of one run")
@@ -96,10 +96,15 @@ func serverWorkloads(o options) []workload {
 		return workload{title, rows}
 	}
 	threeNodes := func(title string, l loadSpec) workload {
-		return workload{title, []*row{
+		rows := []*row{
 			on("Holdfast, Raft mode", clusterStarter(o.holdfastdPath, "raft"), newNative, l),
 			on("Holdfast, priority mode", clusterStarter(o.holdfastdPath, "priority"), newNative, l),
-		}}
+		}
+		if o.baselinePath != "" {
+			rows = slices.Insert(rows, 0, on("Baseline, priority mode", clusterStarter(o.baselinePath, "priority"), newNative, l))
+			rows = append(rows, on("Baseline, Raft mode", clusterStarter(o.baselinePath, "raft"), newNative, l))
+		}
+		return workload{title, rows}
 	}
 	return []workload{
 		withFsync("With fsync, 1 × 1", single),

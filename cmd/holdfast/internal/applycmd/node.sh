@@ -118,9 +118,14 @@ has_check_env() { "$1" --help 2>/dev/null | grep -q check-env; }
 
 # check_files PROGRAM checks the staged files without regard to the unit.
 check_files() {
+    # An older program could take the journal that a newer node is writing for damaged.
+    if has_check_env "$1" && is_running && ! has_check_env "/proc/$(service_property MainPID)/exe"; then
+        mkdir -p no-data
+        set -- "$1" --data-dir "$work/no-data"
+    fi
     sed "s|$etc/|$work/staged/|g" staged/env >staged.env &&
         { ! has_check_env "$1" || "$1" check-env --config staged/env; } &&
-        env -i STATE_DIRECTORY=/var/lib/holdfast "$1" --config staged.env --check-config
+        env -i STATE_DIRECTORY=/var/lib/holdfast "$@" --config staged.env --check-config
 }
 
 # check_start PROGRAM checks that the service would start with the staged files.

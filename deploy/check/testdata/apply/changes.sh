@@ -21,6 +21,11 @@ done
 succeeds "holdfast apply cluster --package holdfast-$NEW.deb"
 printed '^Nothing to do'
 
+# The old program must not read a running node's data directory, so this file does not disturb it.
+as_root n1 'echo damaged >/var/lib/holdfast/journal'
+succeeds "holdfast apply cluster --package holdfast-$OLD.deb --dry-run"
+as_root n1 'rm /var/lib/holdfast/journal'
+
 # Clients and certificates need no restart.
 before=$(processes n1 n2 n3)
 succeeds 'holdfast token jobs --scope read --file cluster/tokens >jobs.token; holdfast apply cluster'
