@@ -75,11 +75,21 @@ func TestShowEscapesValues(t *testing.T) {
 	}
 	p.wantLine("  web-1  token=" + token + `  slot=0  value="a\x1b[2J\n"`)
 	s.mustRunCLI("release", "k", token)
-	if line := p.nextLine(); !strings.HasSuffix(line, "  k: free") {
+	if line := p.nextLine(); !strings.HasSuffix(line, "  k: no holders") {
 		t.Errorf("%q", line)
 	}
 	p.signal(syscall.SIGTERM)
 	p.wantExit(0)
+}
+
+func TestFollowDoesNotCallADisabledPoolFree(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.mustRunCLI("pool", "add", "lab", "a")
+	s.mustRunCLI("pool", "disable", "lab", "a", "--reason", "battery")
+	if line := s.startCLI("", "show", "lab", "--follow").nextLine(); !strings.HasSuffix(line, "  lab: no holders") {
+		t.Errorf("%q", line)
+	}
 }
 
 // A run with several keys keeps them through a failover, and a follower sees it come and go.
