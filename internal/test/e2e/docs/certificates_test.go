@@ -67,7 +67,7 @@ func TestPythonAcceptsDocumentedCertificates(t *testing.T) {
 				if out, err := s.lock(node, "localhost", "ca.crt", "ann"); err == nil || !strings.Contains(out, "CA cert does not include key usage extension") {
 					t.Fatalf("before the repair: %v\n%s", err, out)
 				}
-				s.run(blockWith(t, "docs/running/upgrade.md", "ca-new.crt"))
+				s.run(blockWith(t, "CHANGELOG.md", "ca-new.crt"))
 				s.expectLock(node, "localhost", "ca-new.crt", "ann")
 				s.run("mv ca-new.crt ca.crt")
 				s.expectLock(s.startNode("n2"), "localhost", "ca.crt", "ann")

@@ -28,7 +28,6 @@ var testedElsewhere = map[string]string{
 	"holdfast conformance -- python3 driver.py":                                                                "the clients' own tests",
 	"# In the directory with ca.crt and ca.key":                                                                "cmd/server, TestCertificateCommands",
 	"# In the directory with your CA's ca.crt and ca.key":                                                      "cmd/server, TestCertificateCommands",
-	"echo keyUsage=critical,keyCertSign > ca.ext":                                                              "TestPythonAcceptsDocumentedCertificates",
 	"HOLDFAST_NATIVE_ADDR=127.0.0.1:0 HOLDFAST_HTTP_ADDR=127.0.0.1:0 holdfastd":                                "every test of cmd/server",
 	"go get $REPOSITORY/client@latest                # the client, which has no dependencies":                  "deploy/check, TestInstall/go",
 	"go mod edit -require holdfast@v0.0.0 -replace holdfast=$REPOSITORY@$COMMIT && go mod tidy":                "deploy/check, TestInstall/go",
