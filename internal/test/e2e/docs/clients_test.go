@@ -109,7 +109,7 @@ func TestGoSamples(t *testing.T) {
 		{kind: blockSample, command: program("Readme", newReader(t, readme).block("c.Do(")), handlesSIGTERM: true, reportsRelease: true},
 		{kind: trySample, command: program("TryDo", r.block("c.TryDo(", "10*time", "2*time")), handlesSIGTERM: true},
 		{kind: jobSample, command: program("Job", r.block("WithHoldAtLeast")), handlesSIGTERM: true},
-		{kind: leadSample, command: program("Lead", r.block("c.Lead(")), handlesSIGTERM: true},
+		{kind: leadSample, command: program("Lead", newReader(t, guidesDir+"/leader-election.md").block("c.Lead(", "10*time", "30*time")), handlesSIGTERM: true},
 	}
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
