@@ -14,9 +14,9 @@
 // state. No rule depends on a particular input, so none can miss its trigger. A rule that has to
 // wait returns, and runs again on the next input.
 //
-// The owner responds to BecomeActive, NewEpoch, TakeSnapshot and HashState while executing them,
-// before any other input. Other actions may also cause nested inputs: Unfreeze runs the parked
-// requests, which produce Events. The remaining actions are executed after that.
+// The owner responds to BecomeActive, NewEpoch, PrepareStepDown, TakeSnapshot and HashState while
+// executing them, before any other input except Events. Other actions may also cause nested inputs:
+// Unfreeze runs the parked requests, which produce Events. The remaining actions are executed after that.
 //
 // # The peer protocol
 //

@@ -100,6 +100,9 @@ type (
 	// JournalFailing reports whether journal writes are failing, so that the node cannot provide
 	// the configured durability.
 	JournalFailing struct{ Failing bool }
+
+	// StepDownPrepared responds to PrepareStepDown.
+	StepDownPrepared struct{}
 )
 
 func (Tick) input()                {}
@@ -119,3 +122,4 @@ func (SwitchoverRequested) input() {}
 func (Journaled) input()           {}
 func (DiskSampled) input()         {}
 func (JournalFailing) input()      {}
+func (StepDownPrepared) input()    {}

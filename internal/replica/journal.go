@@ -4,6 +4,7 @@ package replica
 type journalState struct {
 	durable          Position // the state up to this position is on disk
 	failing          bool     // writes fail, and replies are configured to wait for them
+	steppingDown     bool     // PrepareStepDown has been emitted, and the owner has yet to respond
 	nextSwitchoverAt Time     // while failing, when the active node may next attempt a switchover
 }
 
@@ -33,6 +34,12 @@ func (m *Machine) setJournalFailing(failing bool) {
 // candidate is left. Incoming offers are merged first.
 func (m *Machine) stepDownIfJournalFailing() {
 	if m.journal.failing && !m.switchover.inProgress && !m.stopping && m.freezeCauses == 0 && m.peersSendingState.isEmpty() {
-		m.becomeStandby(WhyJournalFailing)
+		m.journal.steppingDown = true
+		m.actions.emit(PrepareStepDown{})
 	}
+}
+
+func (m *Machine) handleStepDownPrepared() {
+	m.journal.steppingDown = false
+	m.becomeStandby(WhyJournalFailing)
 }
