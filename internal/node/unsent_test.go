@@ -293,3 +293,26 @@ func TestDiskFailureKeepsAGrantThatAnotherNodeMayHaveDelivered(t *testing.T) {
 		n1.wantHeld(1)
 	})
 }
+
+// n2 takes over, delivers the grant and steps down so quickly that n1 learns of it only from the merge.
+func TestDiskFailureKeepsAGrantThatAMergeShowsDelivered(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		n1, n2, links := startDiskPair(t)
+		ticketed := hourAcquireWithTicket("k", 1, 1)
+		n1.submit(ticketed)
+		synctest.Wait()
+		n1.Step(replica.LinkDown{Link: 1})
+		n2.Step(replica.LinkDown{Link: 1})
+		n2.Step(replica.DialFailed{Peer: 0, Refused: true})
+		n2.acquire(retryOf(ticketed))
+		n2.OnJournalError(errDiskFull)
+		links[0].setPaused(true) // n2 must not receive a message before its own LinkUp
+		n1.Step(replica.LinkUp{Link: 1})
+		n2.Step(replica.LinkUp{Link: 1, Dialled: true})
+		links[0].setPaused(false)
+		time.Sleep(500 * time.Millisecond)
+		n1.failAndRecover()
+		passGrace(n1)
+		n1.wantHeld(1)
+	})
+}
