@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"os/signal"
 	"strings"
 	"sync"
 	"syscall"
@@ -45,9 +44,6 @@ func TestMain(m *testing.M) {
 	if tracksByPolling {
 		holdfast.Tags = "maclogic"
 	}
-	// If SIGHUP was ignored when the tests started, the programs under test would inherit that.
-	// Catching it here gives them the default handling.
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	goleak.VerifyTestMain(harness.WithPrograms(m, holdfast, holdfastd, goDriver, harness.Holdfast))
 }
 

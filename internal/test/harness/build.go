@@ -62,6 +62,7 @@ func (m Main) Run() int {
 	if flag.Parse(); Alone() {
 		flag.Set("test.parallel", "1")
 	}
+	RestoreChildSignals()
 	binDir = os.Getenv(BinDirEnv)
 	os.Unsetenv(BinDirEnv) // a nested go test may build with a seeded fault
 	if binDir == "" {

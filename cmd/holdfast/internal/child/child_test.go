@@ -6,7 +6,6 @@ import (
 	"bufio"
 	"errors"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -17,13 +16,15 @@ import (
 
 	"go.uber.org/goleak"
 	"golang.org/x/sys/unix"
+
+	"holdfast/internal/test/harness"
 )
 
 func TestMain(m *testing.M) {
 	RunGuardian()
 	runParent()
 	runLargeJob()
-	signal.Notify(make(chan os.Signal, 1), unix.SIGHUP) // under nohup, the scripts could not trap it otherwise
+	harness.RestoreChildSignals()
 	goleak.VerifyTestMain(m)
 }
 
