@@ -271,10 +271,8 @@ func TestDisconnectedWaiterIsNotGranted(t *testing.T) {
 }
 
 // A thousand waiters that disconnect together do not block the waiter behind them.
-//
-// The test is not parallel, because every reset must precede the release. A process that another test
-// starts has a copy of each socket from its fork until its exec, and that copy delays the reset.
 func TestThousandDisconnectedWaiters(t *testing.T) {
+	t.Parallel()
 	d := startDaemon(t)
 	x, z := harness.Dial(t, d.nativeAddr, ""), harness.Dial(t, d.nativeAddr, "")
 	token := x.MustAcquire("k", time.Hour)
@@ -290,6 +288,7 @@ func TestThousandDisconnectedWaiters(t *testing.T) {
 	for _, c := range gone {
 		c.Reset()
 	}
+	d.awaitWaiters("k", 1) // a grant that is written before its socket's reset arrives would last for the lease
 	x.RoundTrip(harness.Release("k", token))
 	if r := z.Read(); r.Status != wire.StatusGranted {
 		t.Errorf("the waiter behind them got the response %c", r.Status)
