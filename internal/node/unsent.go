@@ -11,10 +11,11 @@ import (
 // those that this node knows to be undelivered. A grant with a ticket only becomes Unclaimed: a retry
 // at any node still gets it, until the grace period of the next epoch ends.
 
-// withdrawUnsentLocked withdraws the grants that the gate has kept from every client. The caller
-// must abort the gate next. In Raft mode it does nothing, because the events would not commit.
+// withdrawUnsentLocked aborts the gate and withdraws the grants that it has kept from every client.
+// In Raft mode it withdraws nothing, because the events would not commit.
 func (n *Node) withdrawUnsentLocked(now locks.Time) {
 	if n.linearizable {
+		n.abortGateLocked()
 		return
 	}
 	extended := map[locks.Token]bool{} // a client knows these, as from a listing
@@ -30,6 +31,7 @@ func (n *Node) withdrawUnsentLocked(now locks.Time) {
 			n.table.WithdrawUnsent(now, r.Key, r.Token, fx)
 		}
 	}
+	n.abortGateLocked() // first, because the engine may respond to events by opening the gate
 	n.replicateLocked(now, fx)
 }
 

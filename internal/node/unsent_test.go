@@ -316,3 +316,21 @@ func TestDiskFailureKeepsAGrantThatAMergeShowsDelivered(t *testing.T) {
 		n1.wantHeld(1)
 	})
 }
+
+// The grant is on n1's disk and waits only for n2, which drops out during the switchover. The engine
+// opens the gate at the next event, which is the withdrawal.
+func TestWithdrawnGrantIsNeverSent(t *testing.T) {
+	for name, end := range map[string]replica.Input{"a disk failure": replica.JournalFailing{Failing: true}, "a shutdown": replica.StopRequested{}} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				n1, n2, _ := startDiskPair(t)
+				_, sink := n1.submit(acquireCommand("a", 1, time.Hour), hourAcquireWithTicket("b", 2, 1))
+				fsyncFor(50*time.Millisecond, n1)
+				n1.Step(end)
+				n2.OnJournalError(errDiskFull)
+				time.Sleep(10 * time.Second)
+				wantReplies(t, sink, "1 moved a", "2 moved b", "0 moved ")
+			})
+		})
+	}
+}
