@@ -334,3 +334,14 @@ func TestWithdrawnGrantIsNeverSent(t *testing.T) {
 		})
 	}
 }
+
+func TestRefusedAcquireLeavesNoKey(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		n := startDiskNode(t, new(memJournal))
+		n.submit(acquireCommand("k", 1, time.Hour))
+		n.OnJournalError(errDiskFull)
+		if keys := n.Status().Stats.Keys; keys != 0 {
+			t.Errorf("the table has %d keys; want none", keys)
+		}
+	})
+}
