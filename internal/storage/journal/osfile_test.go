@@ -2,6 +2,7 @@ package journal
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -146,4 +147,30 @@ func TestJournalOverwrittenDuringAWrite(t *testing.T) {
 			t.Errorf("the failure is %v", w.failure)
 		}
 	})
+}
+
+// A compaction that was abandoned must not draw the idle check away from the journal.
+func TestJournalOverwrittenAfterAnAbandonedCompaction(t *testing.T) {
+	dir := t.TempDir()
+	w, o := startOnDisk(t, dir)
+	defer w.close()
+	o.set(1, 7)
+	w.step()
+	abandoned, err := w.cfg.Disk.Create(newJournalName)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(abandoned.Close(), os.WriteFile(filepath.Join(dir, journalName), zeros[:], 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if err := w.cfg.Disk.Verify(journalName); !errors.Is(err, ErrForeign) {
+		t.Errorf("Verify returned %v", err)
+	}
+}
+
+func TestZerosDependOnTheRealFreeSpace(t *testing.T) {
+	dir := t.TempDir()
+	if free := freeBytes(dir); overwritesInPlace(dir) && newOSDir(dir).mayWriteZeros(free) {
+		t.Errorf("a file may get zeros until it fills all %d free bytes", free)
+	}
 }
