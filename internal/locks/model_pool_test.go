@@ -145,12 +145,7 @@ func (m *model) servePool(now Time, k *modelKey, from Time) {
 			}
 		}
 	}
-	byPattern := slices.Clone(k.queue)
-	slices.SortStableFunc(byPattern, func(a, b *modelClaim) int {
-		x, y := a.origin.Resource, b.origin.Resource
-		return cmp.Or(strings.Count(x, "*")-strings.Count(y, "*"), cmp.Compare(x, y))
-	})
-	for _, w := range byPattern {
+	for _, w := range slices.Clone(k.queue) {
 		if len(k.matches(w.origin.Resource)) == 0 && !isOver(w) {
 			m.failWaiter(now, w, NoSuchResource)
 		}

@@ -3,7 +3,6 @@ package locks
 import (
 	"cmp"
 	"container/list"
-	"maps"
 	"slices"
 	"strings"
 )
@@ -59,8 +58,8 @@ type pool struct {
 
 	// What servePool has yet to do. Only the active node uses these.
 	lastTurn    uint64
-	offeredTurn uint64   // no waiter matches an available resource up to this turn
-	suspects    []string // patterns that may match nothing any more
+	offeredTurn uint64 // no waiter matches an available resource up to this turn
+	nextSuspect uint32 // the patterns from this waiter on may match nothing any more; 0 = none
 }
 
 // poolOf returns the pool of an entry that is a pool, or has no claims and becomes one.
@@ -181,6 +180,9 @@ func (t *Table) removeFromPatternQueue(id uint32) {
 	queues, stem := p.queuesFor(t.resourceOf(c))
 	queues[stem].Remove(p.queued[id])
 	delete(p.queued, id)
+	if p.nextSuspect == id {
+		p.nextSuspect = c.next
+	}
 	if queues[stem].Len() == 0 {
 		delete(queues, stem)
 	}
@@ -194,19 +196,11 @@ func firstOf(queue *list.List) uint32 {
 	return queue.Front().Value.(uint32)
 }
 
-// suspectAllPatterns makes servePool look for waiters whose resources have all been removed.
-func (p *pool) suspectAllPatterns() {
-	p.suspects = slices.Sorted(maps.Keys(p.byName))
-	for _, prefix := range slices.Sorted(maps.Keys(p.byPrefix)) {
-		p.suspects = append(p.suspects, prefix+"*")
-	}
-}
-
 // reviewPool makes servePool assume nothing about a key's waiters, if it is a pool. They come from
 // another node, which may have been interrupted in a handoff.
 func (t *Table) reviewPool(k *keyEntry) {
 	if k.isPool() {
 		t.pools[k].offeredTurn = 0
-		t.pools[k].suspectAllPatterns()
+		t.pools[k].nextSuspect = k.queueHead
 	}
 }

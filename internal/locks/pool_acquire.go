@@ -153,18 +153,17 @@ func (t *Table) servePool(now Time, eid uint32, freedAt Time, fx *Effects) bool 
 		p.offeredTurn = r.turn
 	}
 	p.offeredTurn = p.lastTurn
-	for len(p.suspects) > 0 && k.queueHead != 0 {
+	for p.nextSuspect != 0 {
 		if isInterrupted() {
 			return true
 		}
-		queues, stem := p.queuesFor(p.suspects[0])
-		if id := firstOf(queues[stem]); id == 0 || p.hasMatch(p.suspects[0]) {
-			p.suspects = p.suspects[1:]
-		} else if !t.dequeueIfOver(now, id, freedAt, fx) {
-			t.failWaiter(now, id, NoSuchResource, p.describeNoMatch(p.suspects[0]), fx)
+		id := p.nextSuspect
+		c := t.claims.at(id)
+		p.nextSuspect = c.next
+		if pattern := t.resourceOf(c); !p.hasMatch(pattern) && !t.dequeueIfOver(now, id, freedAt, fx) {
+			t.failWaiter(now, id, NoSuchResource, p.describeNoMatch(pattern), fx)
 		}
 	}
-	p.suspects = nil
 	t.dropIfEmpty(eid)
 	return t.pools[k] != nil
 }

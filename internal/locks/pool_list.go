@@ -52,7 +52,7 @@ func (t *Table) changeList(now Time, c *Command, fx *Effects) {
 	eid = t.commit(now, location{keyHash: c.hash, entryID: eid}, fx).entryID
 	fx.work += len(change.Resources)
 	if c.Op == OpRemoveResources {
-		p.suspectAllPatterns()
+		p.nextSuspect = t.entries.at(eid).queueHead
 	}
 	t.servePool(now, eid, t.expiryCutoff(now)+1, fx)
 }

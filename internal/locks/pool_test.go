@@ -70,6 +70,44 @@ func TestRemoveFailsACrowdInStepsEvenAcrossAFailover(t *testing.T) {
 	}
 }
 
+// newPoolOfPatterns returns a pool in which each of that many disabled resources has a waiter with a
+// pattern of its own, and the tickets of those.
+func newPoolOfPatterns(n int) (c *crowd, tickets []Ticket) {
+	c = newSteppedCrowd()
+	c.onPool(OpAddResources, resourceNames(n)...)
+	for _, name := range resourceNames(n) {
+		c.onPool(OpDisable, name)
+		tickets = append(tickets, c.onPool(OpAcquire, name+"*").Ticket)
+	}
+	return c, tickets
+}
+
+func TestRemoveDoesNotCollectAllPatterns(t *testing.T) {
+	const patterns = 500
+	c, _ := newPoolOfPatterns(patterns)
+	allocations := testing.AllocsPerRun(1, func() {
+		c.onPool(OpAddResources, "spare")
+		c.onPool(OpRemoveResources, "spare")
+	})
+	if allocations > patterns/5 {
+		t.Errorf("%v allocations", allocations)
+	}
+}
+
+// The waiters that leave include the one at which the first step has stopped.
+func TestRemoveContinuesPastWaitersThatLeave(t *testing.T) {
+	const patterns = 10 * testStep
+	c, tickets := newPoolOfPatterns(patterns)
+	c.step(t, func() { c.onPool(OpRemoveResources, resourceNames(patterns)[patterns-1]) })
+	for _, ticket := range tickets[:2*testStep] {
+		c.Apply(0, &Event{Kind: EventDequeue, Key: []byte("k"), Ticket: ticket, Reason: ByCancel})
+	}
+	c.drain(t, 0)
+	if waiters, want := c.Stats().Waiters, patterns-2*testStep-1; waiters != want {
+		t.Errorf("%d waiters are left, want %d", waiters, want)
+	}
+}
+
 // A snapshot sends the waiters of a crowded key from last to first.
 func TestPoolKeepsItsOrderThroughASplitSnapshot(t *testing.T) {
 	c, follower := newCrowd(DefaultConfig()), newCrowd(DefaultConfig())
