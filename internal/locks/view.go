@@ -17,6 +17,7 @@ func (t *Table) View(now Time, key []byte, maxHolders, maxWaiters int) KeyView {
 	k := t.entries.at(eid)
 	v.Mode = t.modeOf(k)
 	v.Slots = t.capacity(k)
+	v.Resources = slices.Grow(v.Resources, len(t.resourcesOf(k)))
 	for _, r := range t.resourcesOf(k) {
 		v.Resources = append(v.Resources, r.view())
 	}
@@ -36,16 +37,33 @@ func (t *Table) View(now Time, key []byte, maxHolders, maxWaiters int) KeyView {
 	})
 	v.Holders = slices.Grow(v.Holders, min(v.HoldersTotal, maxHolders))
 	for _, h := range lowestTokens(holders, maxHolders) {
-		c, p := t.claims.at(h.id), t.holderPermit(k, h.id)
-		v.Holders = append(v.Holders, HolderView{
-			Origin: *t.origins.at(c.origin), Session: c.session, Token: Token(c.refOrToken), Ticket: c.ticket, Slots: p.limit, Slot: p.slot, MoreSlots: p.more,
-			Shared: c.flags&Shared != 0, Since: c.since, Lease: max(c.deadline.Sub(now), 0), Waited: c.waitedDuration(), Liveness: t.liveness(c),
-		})
+		v.Holders = append(v.Holders, t.viewHolder(now, k, h.id))
 	}
 	for id := k.queueHead; id != 0 && len(v.Waiters) < maxWaiters; id = t.claims.at(id).next {
 		v.Waiters = append(v.Waiters, t.viewWaiter(now, id, len(v.Waiters)+1))
 	}
 	return v
+}
+
+// Holder returns the holder of a key that has that token, as View shows it.
+func (t *Table) Holder(now Time, key []byte, token Token) (h HolderView, found bool) {
+	eid := t.findEntry(key, t.hashKey(key))
+	if eid == 0 {
+		return h, false
+	}
+	id := t.findHolder(eid, token)
+	if id == 0 {
+		return h, false
+	}
+	return t.viewHolder(now, t.entries.at(eid), id), true
+}
+
+func (t *Table) viewHolder(now Time, k *keyEntry, id uint32) HolderView {
+	c, p := t.claims.at(id), t.holderPermit(k, id)
+	return HolderView{
+		Origin: *t.origins.at(c.origin), Session: c.session, Token: Token(c.refOrToken), Ticket: c.ticket, Slots: p.limit, Slot: p.slot, MoreSlots: p.more,
+		Shared: c.flags&Shared != 0, Since: c.since, Lease: max(c.deadline.Sub(now), 0), Waited: c.waitedDuration(), Liveness: t.liveness(c),
+	}
 }
 
 // heldToken is a holder's token and claim ID, for sorting.

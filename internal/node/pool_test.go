@@ -40,3 +40,25 @@ func TestPoolIsInTheFeedTheLogAndTheWaits(t *testing.T) {
 		}
 	})
 }
+
+// A listing calls HolderOf for each row, so it must not copy a pool's resources.
+func TestHolderOfAPoolAllocatesNothing(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		n := startNode(t, func(*node.Config) {})
+		var sink recordingSink
+		s, key := n.Open(locks.Origin{}, &sink), []byte("lab")
+		s.Do([]locks.Command{{Op: locks.OpAddResources, Key: key, Resources: []string{"a", "b"}}})
+		s.Do([]locks.Command{{Op: locks.OpAcquire, Key: key, Resource: []byte("b")}})
+		row := locks.Row{Key: "lab", Holders: 1, Token: sink.lastGrantToken(t)}
+		if h, found := n.HolderOf(&row); !found || h.Origin.Resource != "b" {
+			t.Errorf("got %+v, %t", h, found)
+		}
+		if allocations := testing.AllocsPerRun(100, func() { n.HolderOf(&row) }); allocations != 0 {
+			t.Errorf("%v allocations", allocations)
+		}
+		row.Token++
+		if h, found := n.HolderOf(&row); found {
+			t.Errorf("another token found %+v", h)
+		}
+	})
+}

@@ -6,7 +6,6 @@ import (
 
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
-	"holdfast/internal/node"
 	"holdfast/internal/web/order"
 	"holdfast/internal/web/params"
 	"holdfast/internal/web/reply"
@@ -34,39 +33,10 @@ var listSchema = params.Schema[listInput]{
 	params.Optional("local", func(in *listInput) *bool { return &in.local }, params.Bool),
 }
 
-type listBody struct {
-	Items      []listItemBody `json:"items"`
-	Total      int            `json:"total"`
-	NextCursor *string        `json:"next_cursor"` // null on the last page
-	AsOf       positionBody   `json:"as_of"`
-}
-
 // positionBody is the replication position that a response reflects.
 type positionBody struct {
 	Epoch locks.Token `json:"epoch"`
 	Seq   uint64      `json:"seq"`
-}
-
-// listItemBody is one key in a listing. owner, token, held_for and lease describe the holder with
-// the lowest token, and are null if the key has no holder.
-type listItemBody struct {
-	Key        string         `json:"key"`
-	State      string         `json:"state"`
-	Mode       *string        `json:"mode"`
-	Slots      uint16         `json:"slots"`
-	Used       uint16         `json:"slots_used"`
-	Holders    uint32         `json:"holders"`
-	Owner      *string        `json:"owner"`
-	Token      *locks.Token   `json:"token"` // also null without the operate scope
-	HeldFor    *reply.Seconds `json:"held_for"`
-	Lease      *reply.Seconds `json:"lease"`
-	Waiters    uint32         `json:"waiters"`
-	OldestWait *reply.Seconds `json:"oldest_wait"` // null if there are no waiters
-	Connected  *bool          `json:"connected"`   // of that holder; null if unknown
-	Finished   bool           `json:"finished"`
-	ClientLost bool           `json:"client_lost,omitempty"`
-	Free       *uint16        `json:"free,omitempty"` // of a pool's resources
-	Disabled   *uint16        `json:"disabled,omitempty"`
 }
 
 func columnNames() []string {
@@ -97,18 +67,11 @@ func (s *Server) listView(r *http.Request, in listInput) *reply.Response {
 		indexID = in.cursor.index
 	}
 	page, end, indexID := s.listIndex.page(q, rows, caller.Name(), indexID, s.node.BufferBytes()/indexBudgetDivisor)
-	body := listBody{Items: make([]listItemBody, len(page.Rows)), Total: page.Total, AsOf: positionBody{rows.Epoch, rows.Seq}}
-	for i := range page.Rows {
-		body.Items[i] = newListItemBody(&page.Rows[i], rows, isOperator)
-		if h := s.node.HolderOf(&page.Rows[i]); h != nil {
-			body.Items[i].Connected, body.Items[i].Finished = connectedOrNull(h.Connection), h.Finished
-			body.Items[i].ClientLost = h.ClientLost()
-		}
-	}
+	var next string
 	if page.HasMore() && len(page.Rows) > 0 {
-		next := cursor{column: q.Column.Name, desc: q.Desc, epoch: rows.Epoch, index: indexID, Position: end}.String()
-		body.NextCursor = &next
+		next = cursor{column: q.Column.Name, desc: q.Desc, epoch: rows.Epoch, index: indexID, Position: end}.String()
 	}
+	body := s.encodeList(&page, rows, next, isOperator)
 	return s.confirmRead(r, in.local, rows.Epoch, reply.OK(body, fmt.Sprintf("%d keys", page.Total)))
 }
 
@@ -128,27 +91,4 @@ func buildListQuery(in *listInput) (*order.Query, *reply.Response) {
 		q.From = &c.Position
 	}
 	return q, nil
-}
-
-func newListItemBody(r *locks.Row, rows *node.Rows, showToken bool) listItemBody {
-	b := listItemBody{
-		Key: r.Key, State: stateName(r.Holders > 0), Mode: reply.ModeName(r.Mode), Slots: r.Slots, Used: r.Used, Holders: r.Holders, Waiters: r.Waiters,
-	}
-	if r.Mode == locks.ModePool {
-		b.Free, b.Disabled = new(r.Slots-r.Used-r.Disabled), &r.Disabled
-	}
-	if r.Holders > 0 {
-		held, lease := reply.Seconds(max(rows.At.Sub(order.TruncateToMillis(r.HeldSince)), 0)), reply.Seconds(max(order.TruncateToMillis(r.LeaseEnds).Sub(rows.At), 0))
-		b.Owner = &r.Owner
-		b.HeldFor = &held
-		b.Lease = &lease
-		if showToken {
-			b.Token = &r.Token
-		}
-	}
-	if r.Waiters > 0 {
-		waited := reply.Seconds(max(rows.At.Sub(order.TruncateToMillis(r.OldestWait)), 0)) // the wait may have begun after rows.At
-		b.OldestWait = &waited
-	}
-	return b
 }

@@ -13,12 +13,18 @@ import (
 	"holdfast/internal/locks"
 )
 
+// Encoded is a response body that is already what JSON would return.
+type Encoded []byte
+
 // JSON encodes a response body, and panics if it cannot. It leaves <, > and & unescaped, since
 // responses are never treated as HTML, and escapes the C1 controls U+0080 to U+009F, which some
 // terminals interpret.
 func JSON(body any) []byte {
-	if r, ok := body.(*Result); ok {
-		return r.Append(make([]byte, 0, 192))
+	switch body := body.(type) {
+	case *Result:
+		return body.Append(make([]byte, 0, 192))
+	case Encoded:
+		return body
 	}
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
@@ -40,16 +46,19 @@ var c1Controls = regexp.MustCompile(`[\x{80}-\x{9f}]`)
 type Seconds time.Duration
 
 // MarshalJSON writes s as a number.
-func (s Seconds) MarshalJSON() ([]byte, error) { return s.appendTo(nil), nil }
+func (s Seconds) MarshalJSON() ([]byte, error) { return s.Append(nil), nil }
 
-func (s Seconds) String() string { return string(s.appendTo(nil)) }
+func (s Seconds) String() string { return string(s.Append(nil)) }
 
-func (s Seconds) appendTo(dst []byte) []byte {
+// Append appends s as a JSON number.
+func (s Seconds) Append(dst []byte) []byte {
 	ms := max(time.Duration(s), 0).Milliseconds()
-	if ms%1000 == 0 { // the usual case, and much cheaper
-		return strconv.AppendInt(dst, ms/1000, 10)
+	dst = strconv.AppendInt(dst, ms/1000, 10)
+	if ms%1000 == 0 {
+		return dst
 	}
-	return strconv.AppendFloat(dst, float64(ms)/1000, 'f', -1, 64)
+	dst = append(dst, '.', '0'+byte(ms/100%10), '0'+byte(ms/10%10), '0'+byte(ms%10))
+	return bytes.TrimRight(dst, "0")
 }
 
 // Ticket is a ticket shown as 32 lower-case hex digits.

@@ -37,16 +37,16 @@ func (r *Result) Append(b []byte) []byte {
 	if r.ID != 0 {
 		b = append(strconv.AppendUint(append(b, `"id":`...), r.ID, 10), ',')
 	}
-	b = appendJSONString(append(b, `"status":`...), r.Status)
+	b = AppendString(append(b, `"status":`...), r.Status)
 	if r.Key != "" {
-		b = appendJSONString(append(b, `,"key":`...), r.Key)
+		b = AppendString(append(b, `,"key":`...), r.Key)
 	}
 	switch r.Status {
 	case "extended":
-		b = Seconds(r.Lease).appendTo(append(b, `,"lease":`...))
+		b = Seconds(r.Lease).Append(append(b, `,"lease":`...))
 	case "granted":
 		b = strconv.AppendUint(append(b, `,"token":`...), uint64(r.Token), 10)
-		b = Seconds(r.Lease).appendTo(append(b, `,"lease":`...))
+		b = Seconds(r.Lease).Append(append(b, `,"lease":`...))
 		if n, ok := r.Slot.Number(); ok {
 			b = strconv.AppendInt(append(b, `,"slot":`...), int64(n), 10)
 			b = append(b, `,"slot_numbers":[`...)
@@ -56,20 +56,21 @@ func (r *Result) Append(b []byte) []byte {
 			b[len(b)-1] = ']'
 		}
 		if r.Resource != "" {
-			b = appendJSONString(append(b, `,"resource":`...), r.Resource)
+			b = AppendString(append(b, `,"resource":`...), r.Resource)
 		}
 		if !r.Ticket.IsZero() {
 			b = append(hex.AppendEncode(append(b, `,"ticket":"`...), r.Ticket[:]), '"')
 		}
-		b = Seconds(r.Waited).appendTo(append(b, `,"waited":`...))
+		b = Seconds(r.Waited).Append(append(b, `,"waited":`...))
 		if r.Grace != nil {
-			b = Seconds(*r.Grace).appendTo(append(b, `,"grace":`...))
+			b = Seconds(*r.Grace).Append(append(b, `,"grace":`...))
 		}
 	}
 	return append(b, '}')
 }
 
-func appendJSONString(b []byte, s string) []byte {
+// AppendString appends s as JSON encodes it.
+func AppendString(b []byte, s string) []byte {
 	for _, c := range []byte(s) {
 		if c < ' ' || c > '~' || c == '"' || c == '\\' {
 			return append(b, JSON(strings.Clone(s))...) // cloning keeps s from escaping to the heap

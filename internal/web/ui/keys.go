@@ -177,10 +177,10 @@ func (u *UI) serveKeys(w http.ResponseWriter, r *http.Request) {
 
 // addHolderDetails adds what r lacks about its holder, if that can be looked up.
 func (u *UI) addHolderDetails(row *keyRow, r *locks.Row) {
-	if h := u.cfg.Node.HolderOf(r); h != nil {
-		percent := leasePercent(h, u.cfg.Node.Now())
+	if h, found := u.cfg.Node.HolderOf(r); found {
+		percent := leasePercent(&h, u.cfg.Node.Now())
 		row.Value, row.Liveness = h.Origin.Value, h.Liveness
-		row.LeasePercent, row.LeaseLow = &percent, percent < explain.LowLeasePercent && !h.Finished && !u.missedExtensions(h)
+		row.LeasePercent, row.LeaseLow = &percent, percent < explain.LowLeasePercent && !h.Finished && !u.missedExtensions(&h)
 	}
 }
 

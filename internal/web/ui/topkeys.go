@@ -108,7 +108,7 @@ func (vw viewer) topLists(top *topKeys) []topList {
 
 func (vw viewer) heldKeyRow(r *locks.Row, value string) topListRow {
 	row := topListRow{Key: r.Key, Owner: r.Owner, Value: value}
-	if h := vw.ui.cfg.Node.HolderOf(r); h != nil {
+	if h, found := vw.ui.cfg.Node.HolderOf(r); found {
 		row.Liveness = h.Liveness
 	}
 	return row
