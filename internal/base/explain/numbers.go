@@ -7,10 +7,17 @@ import (
 	"time"
 )
 
-var zeroUnits = strings.NewReplacer("h0m0s", "h", "m0s", "m")
-
 // ShortDuration formats d exactly, without trailing zero units: 24h, not 24h0m0s.
-func ShortDuration(d time.Duration) string { return zeroUnits.Replace(d.String()) }
+func ShortDuration(d time.Duration) string {
+	text := d.String()
+	if strings.HasSuffix(text, "m0s") {
+		text = strings.TrimSuffix(text, "0s")
+	}
+	if strings.HasSuffix(text, "h0m") {
+		text = strings.TrimSuffix(text, "0m")
+	}
+	return text
+}
 
 // RoughDuration is ShortDuration for a measured time, which it truncates to at most two units, as in
 // 1.5s, 3m5s or 2d3h. A negative one counts as 0.

@@ -1,6 +1,7 @@
 package display
 
 import (
+	"bytes"
 	"io"
 	"strings"
 
@@ -16,6 +17,7 @@ const maxColumnWidth = 40
 type TableWriter struct {
 	Out    io.Writer
 	widths []int
+	buffer bytes.Buffer
 }
 
 func (t *TableWriter) Write(rows ...[]string) error {
@@ -27,7 +29,8 @@ func (t *TableWriter) Write(rows ...[]string) error {
 			t.widths[i] = max(t.widths[i], min(displaywidth.String(cell), maxColumnWidth))
 		}
 	}
-	var b strings.Builder
+	b := &t.buffer
+	b.Reset()
 	for _, row := range rows {
 		for i, cell := range row {
 			b.WriteString(cell)
@@ -37,6 +40,6 @@ func (t *TableWriter) Write(rows ...[]string) error {
 		}
 		b.WriteByte('\n')
 	}
-	_, err := io.WriteString(t.Out, b.String())
+	_, err := t.Out.Write(b.Bytes())
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -192,7 +193,15 @@ func (r *response) decodeInto(out any) error {
 	if out == nil {
 		return nil
 	}
-	if err := json.Unmarshal(r.body, out); err != nil {
+	return Decode(r.body, out)
+}
+
+// decodeOptions are those of json.Unmarshal, without its separate pass to check the syntax.
+var decodeOptions = jsonv2.JoinOptions(json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false))
+
+// Decode decodes a node's response, or a part of one, into out.
+func Decode(text []byte, out any) error {
+	if err := jsonv2.Unmarshal(text, out, decodeOptions); err != nil {
 		return fmt.Errorf("read the answer: %w", err)
 	}
 	return nil

@@ -111,23 +111,22 @@ type Waiter struct {
 	Resource   string   `json:"resource"` // the pattern
 }
 
-// Item is one key in the response of GET /v1/locks. A nil field does not apply to the key.
+// Item is one key in the response of GET /v1/locks. A field that does not apply to the key is zero.
 type Item struct {
-	Key        string   `json:"key"`
-	State      string   `json:"state"`
-	Mode       string   `json:"mode"`
-	Slots      int      `json:"slots"`
-	SlotsUsed  int      `json:"slots_used"`
-	Holders    int      `json:"holders"`
-	Owner      *string  `json:"owner"`
-	Token      uint64   `json:"token"`
-	HeldFor    *float64 `json:"held_for"`
-	Lease      *float64 `json:"lease"`
-	Waiters    int      `json:"waiters"`
-	OldestWait *float64 `json:"oldest_wait"`
-	Connected  *bool    `json:"connected"`
-	Finished   bool     `json:"finished"`
-	ClientLost bool     `json:"client_lost"`
-	Free       int      `json:"free"` // resources of a pool
-	Disabled   int      `json:"disabled"`
+	Key        string  `json:"key"`
+	State      string  `json:"state"`
+	Mode       string  `json:"mode"`
+	Slots      int     `json:"slots"`
+	SlotsUsed  int     `json:"slots_used"`
+	Holders    int     `json:"holders"`
+	Owner      string  `json:"owner"`
+	Token      uint64  `json:"token"`
+	HeldFor    float64 `json:"held_for"`
+	Lease      float64 `json:"lease"`
+	Waiters    int     `json:"waiters"`
+	OldestWait float64 `json:"oldest_wait"`
+	Finished   bool    `json:"finished"`
+	ClientLost bool    `json:"client_lost"`
+	Free       int     `json:"free"` // resources of a pool
+	Disabled   int     `json:"disabled"`
 }

@@ -33,8 +33,8 @@ func newTestTopSample() *topSample {
 		totalKeys: 1240, rates: &topRates{granted: 4982.4, released: 4980, notGranted: 3.5, lost: 0.25}, grantRates: []float64{0, 1000, 2500, 4982},
 	}
 	for i, key := range []string{"billing/1", "東京/支払い/非常に長い名前のロックのキーです", "evil\u202e"} {
-		s.keys = append(s.keys, httpapi.Item{Key: key, State: "held", Mode: "exclusive", Slots: 1, Holders: 1, Owner: new("web-1"),
-			HeldFor: new(75.0), Lease: new(12.3), Waiters: 30 - 15*i, OldestWait: new(70.0)})
+		s.keys = append(s.keys, httpapi.Item{Key: key, State: "held", Mode: "exclusive", Slots: 1, Holders: 1, Owner: "web-1",
+			HeldFor: 75, Lease: 12.3, Waiters: 30 - 15*i, OldestWait: 70})
 	}
 	return s
 }
