@@ -17,7 +17,7 @@ func (w *writer) needsCompaction() bool {
 	if growth > max(w.cfg.minGrowthBytes, f.snapshotBytes) {
 		return true
 	}
-	if growth < f.snapshotBytes/tightGrowthDivisor || growth-f.growthAtSpaceCheck < spaceCheckBytes {
+	if w.cfg.freeBytes == nil || growth < f.snapshotBytes/tightGrowthDivisor || growth-f.growthAtSpaceCheck < spaceCheckBytes {
 		return false
 	}
 	f.growthAtSpaceCheck = growth

@@ -13,7 +13,7 @@ const (
 	zeroStepBytes = 256 << 10
 
 	// maxSmallWriteBytes is the size from which a write gains less from zeros than they cost.
-	maxSmallWriteBytes = 8 << 10
+	maxSmallWriteBytes = 64 << 10
 
 	// spareBytes is the space that zeros leave free, besides that for a compaction.
 	spareBytes = 8 << 20

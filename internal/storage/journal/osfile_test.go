@@ -174,3 +174,31 @@ func TestZerosDependOnTheRealFreeSpace(t *testing.T) {
 		t.Errorf("a file may get zeros until it fills all %d free bytes", free)
 	}
 }
+
+// When space has become short, the zeros count as free, and a new file gets their space.
+func TestZerosAreGivenBackForANewFile(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		dir := t.TempDir()
+		w, o := startOnDisk(t, dir)
+		defer w.currentFile.file.Close()
+		o.set(1, 7)
+		w.step()
+		disk := w.cfg.Disk.(*osDir)
+		if restart {
+			disk = newOSDir(dir)
+			mustOpen(t, disk)
+		}
+		if got, want := disk.zeroBytes(), zeroStepBytes-w.currentFile.writtenBytes; got != want {
+			t.Errorf("restart %t: %d bytes of zeros, want %d", restart, got, want)
+		}
+		disk.mayWriteZeros = func(int64) bool { return false }
+		f, err := disk.Create(newJournalName)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.Close()
+		if size := len(readJournal(t, dir)); int64(size) != w.currentFile.writtenBytes {
+			t.Errorf("restart %t: the file has %d bytes, and its records %d", restart, size, w.currentFile.writtenBytes)
+		}
+	}
+}

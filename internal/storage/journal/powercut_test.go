@@ -81,7 +81,7 @@ func TestEveryCombinationOfWrittenSectors(t *testing.T) {
 		newLastWrite(r, 2*sectorBytes-room, r.IntN(3*sectorBytes)).checkEveryCombination(t, sectorBytes)
 		newLastWrite(r, blockBytes-room, r.IntN(2*sectorBytes)).checkEveryCombination(t, sectorBytes)
 	}
-	newLastWrite(r, blockBytes-1-r.IntN(maxSmallWriteBytes/4), maxSmallWriteBytes/2).checkEveryCombination(t, sectorBytes)
+	newLastWrite(r, blockBytes-1-r.IntN(4*sectorBytes), 8*sectorBytes).checkEveryCombination(t, sectorBytes)
 }
 
 // A write of several blocks has too many sectors for every combination.

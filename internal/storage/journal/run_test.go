@@ -194,3 +194,33 @@ func TestSyncIntervalBatchesFsyncs(t *testing.T) {
 		<-ended
 	})
 }
+
+// Nothing waits for an entry that only stores the clock, so its stall counts from the next event.
+func TestStallOfAnIdleWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMemoryFS()
+		o := newFakeOwner(mustOpen(t, m))
+		o.log.cfg.minGrowthBytes = 1 << 30
+		stop, ended := startRun(t, o.log, o)
+		defer func() { stop(); <-ended }()
+		thaw := make(chan struct{})
+		m.beforeSync = func() error { <-thaw; return nil }
+		expectAfter := func(d time.Duration, reports int) {
+			t.Helper()
+			time.Sleep(d)
+			synctest.Wait()
+			if _, got := o.reports(); len(got) != reports {
+				t.Errorf("reported %v, want %d reports", got, reports)
+			}
+		}
+		for range 2 {
+			o.log.Append(o.now, o.position, nil, nil)
+			expectAfter(time.Minute, 0)
+		}
+		o.set(1, 1)
+		expectAfter(defaultStallTimeout-2*time.Second, 0)
+		expectAfter(2*time.Second, 1)
+		close(thaw)
+		expectAfter(0, 2)
+	})
+}

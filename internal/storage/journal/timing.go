@@ -21,14 +21,6 @@ func (l *Log) SlowestCall() time.Duration {
 	return slowest
 }
 
-func (l *Log) beginCall() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.timing.startedAt = time.Now()
-}
-
-func (l *Log) endCall() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.timing = callTiming{slowestEnded: max(l.timing.slowestEnded, time.Since(l.timing.startedAt))}
+func (t *callTiming) endCall() {
+	*t = callTiming{slowestEnded: max(t.slowestEnded, time.Since(t.startedAt))}
 }

@@ -27,11 +27,15 @@ func (v *View) Open(string) (io.ReadCloser, error) {
 	return io.NopCloser(io.NewSectionReader(v.file, 0, math.MaxInt64)), v.err
 }
 
+// besideNode marks a FileSystem whose journal another process may be writing.
+func (*View) besideNode() {}
+
 // isBeingWritten reports whether the first record that was unreadable has become readable. What
 // followed the intact records was then neither a torn write nor damage, but a running node's work.
 func (l *Log) isBeingWritten() bool {
+	_, isBesideNode := l.cfg.Disk.(interface{ besideNode() })
 	var again recoveredFile
-	return l.readFile(again.scanIntactRecords) == nil && again.numRecords > l.recovered.numRecords
+	return isBesideNode && l.readFile(again.scanIntactRecords) == nil && again.numRecords > l.recovered.numRecords
 }
 
 // Close closes the journal.

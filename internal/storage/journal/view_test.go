@@ -38,6 +38,10 @@ type changingFS struct {
 	versions [][]byte
 }
 
+type changingView struct{ changingFS }
+
+func (*changingView) besideNode() {}
+
 func (c *changingFS) Open(string) (io.ReadCloser, error) {
 	data := c.versions[0]
 	if len(c.versions) > 1 {
@@ -65,10 +69,14 @@ func TestWritesDuringACheckAreNoDamage(t *testing.T) {
 		"damage as well":             {[][]byte{damaged(upTo(3 * size)), damaged(upTo(4 * size))}, errMissingRecord},
 	} {
 		var logged strings.Builder
-		_, err := Open(Config{Disk: &changingFS{versions: slices.Clone(c.versions)}, Log: slog.New(slog.NewTextHandler(&logged, nil))})
+		_, err := Open(Config{Disk: &changingView{changingFS{versions: slices.Clone(c.versions)}}, Log: slog.New(slog.NewTextHandler(&logged, nil))})
 		if !errors.Is(err, c.want) || logged.Len() > 0 {
 			t.Errorf("%s: error %v, log %q", name, err, &logged)
 		}
+	}
+	// Nobody writes during a start, so there a read that differs must not cost the later records.
+	if _, err := Open(testConfig(&changingFS{versions: [][]byte{overtaken, upTo(4 * size)}})); !errors.Is(err, errMissingRecord) {
+		t.Errorf("at a start: error %v", err)
 	}
 }
 
