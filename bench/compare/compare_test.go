@@ -40,6 +40,7 @@ func TestCompare(t *testing.T) {
 		`\| JavaScript \|.*\) of ioredis \|`: 2,
 		`\| Baseline \| [\d,]+ \| 1 \|`:      3,
 		`\| Baseline, TLS \|`:                3,
+		`\| Baseline, \w+ mode \|`:           4,
 		`redis-py \d.*, ioredis \d`:          1,
 	} {
 		if got := len(regexp.MustCompile(pattern).FindAllString(table.String(), -1)); got != want {
