@@ -61,3 +61,12 @@ func TestFailedPageEndsTheListingAfterThoseBeforeIt(t *testing.T) {
 		t.Errorf("got %v after %d keys", err, printed)
 	}
 }
+
+// With a limit, the fetch reads the count of listed keys, which the race detector watches.
+func TestOutputFailsWhileALimitedFetchStarts(t *testing.T) {
+	c := clientWithSecondPage(t, http.NotFound)
+	_, _, err := forEachPage(t.Context(), c, &lsFlags{limit: 2}, func([]jsontext.Value) error { return io.ErrClosedPipe })
+	if !errors.Is(err, io.ErrClosedPipe) {
+		t.Errorf("got %v", err)
+	}
+}
