@@ -202,3 +202,23 @@ func TestZerosAreGivenBackForANewFile(t *testing.T) {
 		}
 	}
 }
+
+// A journal that this process has neither read nor written may hold locks.
+func TestNewFileLeavesAForeignJournalWhole(t *testing.T) {
+	dir := t.TempDir()
+	disk := newOSDir(dir)
+	disk.mayWriteZeros = func(int64) bool { return false }
+	mustOpen(t, disk)
+	const foreign = "another node's records"
+	if err := os.WriteFile(filepath.Join(dir, journalName), []byte(foreign), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f, err := disk.Create(newJournalName)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.Close()
+	if got := string(readJournal(t, dir)); got != foreign {
+		t.Errorf("the journal has %q, want %q", got, foreign)
+	}
+}

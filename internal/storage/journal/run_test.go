@@ -224,3 +224,25 @@ func TestStallOfAnIdleWrite(t *testing.T) {
 		expectAfter(0, 2)
 	})
 }
+
+// A replaced state waits for the disk like an event, although it leaves no entry pending.
+func TestStallOfAnIdleWriteCountsFromInvalidate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMemoryFS()
+		o := newFakeOwner(mustOpen(t, m))
+		o.log.cfg.minGrowthBytes = 1 << 30
+		stop, ended := startRun(t, o.log, o)
+		defer func() { stop(); <-ended }()
+		thaw := make(chan struct{})
+		defer close(thaw)
+		m.beforeSync = func() error { <-thaw; return nil }
+		o.log.Append(o.now, o.position, nil, nil)
+		time.Sleep(time.Minute)
+		o.log.Invalidate()
+		time.Sleep(defaultStallTimeout)
+		synctest.Wait()
+		if _, got := o.reports(); len(got) != 1 {
+			t.Errorf("reported %v, want one stall", got)
+		}
+	})
+}
