@@ -44,6 +44,7 @@ func (d *Daemon) openRaft(cfg *node.Config) error {
 	})
 	journalNow := old.Now()
 	cfg.Clock = node.SystemClock(locks.Time(now))
+	d.raftClock = cfg.Clock
 	cfg.Cluster.Raft, d.raftWrites = raftnode.New(raft)
 	cfg.Cluster.Raft.Import = clockAdjustedJournal{old, now - journalNow}
 	return err
@@ -60,6 +61,9 @@ func (d *Daemon) saveRaft(write *quorum.Persist) error {
 	}
 	return err
 }
+
+// saveRaftClock ignores an error, which can only lengthen a lease. The token mark reports a failing disk.
+func (d *Daemon) saveRaftClock() { _ = d.dataDir.SaveRaftClock(replica.Time(d.raftClock.Now())) }
 
 // raftLogCheckInterval is how often the node checks that its Raft log has not been deleted.
 const raftLogCheckInterval = time.Second

@@ -7,10 +7,11 @@ import (
 )
 
 // A restart resumes the clock from the last stored entry, plus the downtime if that can be measured.
-// A quiet node therefore stores entries without events, or its leases would start again after a reboot.
+// A quiet node therefore journals entries without events, or its leases would start again after a reboot.
+// For Raft mode, see package raftnode.
 
-// clockStoreInterval is the most that a crash adds to a lease, besides unmeasured downtime.
-const clockStoreInterval = 2 * time.Second
+// ClockStoreInterval is the most that a crash adds to a lease, besides unmeasured downtime.
+const ClockStoreInterval = 2 * time.Second
 
 // StoreClock stores the time now. Call it last before the journal is closed.
 func (n *Node) StoreClock() {
@@ -21,12 +22,8 @@ func (n *Node) StoreClock() {
 
 // storeClockLocked stores nothing while no lease or wait is running.
 func (n *Node) storeClockLocked(now locks.Time) {
-	n.storeClockAt = now.Add(clockStoreInterval)
-	switch stats := n.table.Stats(); {
-	case stats.Held+stats.Waiters == 0:
-	case !n.linearizable:
+	n.storeClockAt = now.Add(ClockStoreInterval)
+	if stats := n.table.Stats(); stats.Held+stats.Waiters > 0 {
 		n.appendJournalLocked(now, n.engine.Position(), nil)
-	case n.isActiveLocked():
-		n.engine.Barrier() // proposes an entry, which each node stores with its own clock
 	}
 }

@@ -4,6 +4,7 @@ package raftnode
 
 import (
 	"context"
+	"time"
 
 	"holdfast/internal/node"
 	"holdfast/internal/quorum"
@@ -27,13 +28,19 @@ func New(cfg quorum.Config) (*node.Raft, Writes) {
 	return &node.Raft{Start: start}, writes
 }
 
-// Run passes the writes to save, outside the node's mutex, until ctx ends.
-func (w Writes) Run(ctx context.Context, n *node.Node, save func(*quorum.Persist) error) {
+// Run passes the writes to save, outside the node's mutex, until ctx ends. It calls saveClock regularly
+// and at the end. The engine does not learn of that, so a quiet node keeps serving while its disk pauses.
+func (w Writes) Run(ctx context.Context, n *node.Node, save func(*quorum.Persist) error, saveClock func()) {
+	ticker := time.NewTicker(node.ClockStoreInterval)
+	defer ticker.Stop()
 	for {
 		select {
 		case write := <-w:
 			n.Step(quorum.Persisted{Err: save(write)})
+		case <-ticker.C:
+			saveClock()
 		case <-ctx.Done():
+			saveClock()
 			return
 		}
 	}

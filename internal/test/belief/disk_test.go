@@ -52,6 +52,7 @@ func (d dataDir) fsync(apply func()) error {
 
 func (d dataDir) StoreMark(mark uint64) error          { return d.fsync(func() { d.mark = mark }) }
 func (d dataDir) SaveRaft(write *quorum.Persist) error { return d.fsync(func() { d.raft.Add(write) }) }
+func (d dataDir) SaveRaftClock(replica.Time) error     { return d.fsync(func() {}) }
 func (d dataDir) SetJournalAside() (bool, error)       { return false, nil } // the settings never change
 func (d dataDir) RefuseRaftLog() error                 { return nil }
 func (d dataDir) MarkRaftLogIncomplete() error         { return nil } // the node exits, which fails the history

@@ -111,23 +111,6 @@ var raftScenarios = map[string]func(*raftCluster){
 		token := c.expectReply(leader, acquireCommand("k", 0, 0), locks.Granted).last.Token
 		c.expect(epoch > mark && token > epoch, "got epoch %d and token %d, want token > epoch > the token high-water mark %d", epoch, token, mark)
 	},
-	"every log has the time of a quiet cluster while a lease runs": func(c *raftCluster) {
-		leader := c.awaitHealthy()
-		entries := func(p *process) int {
-			stored := &c.disks[p.rank].stored
-			return int(stored.Snapshot.GetIndex()) + len(stored.Entries)
-		}
-		idle := entries(leader)
-		c.run(5 * time.Second)
-		c.expect(entries(leader) == idle, "a cluster without locks wrote %d entries", entries(leader)-idle)
-		c.expectReply(leader, acquireCommand("k", time.Minute, 0), locks.Granted)
-		for _, p := range c.listedNodes() {
-			c.run(time.Second)
-			before := entries(p)
-			c.run(2200 * time.Millisecond)
-			c.expect(entries(p) > before, "n%d stored nothing for 2.2 s", p.rank)
-		}
-	},
 	"without a majority a request is refused at once": func(c *raftCluster) {
 		leader := c.awaitHealthy()
 		c.nodes[1].crash()
