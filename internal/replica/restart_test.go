@@ -94,6 +94,22 @@ func TestWhoWaitsAfterARestart(t *testing.T) {
 	}
 }
 
+// n3 is absent, and the other two peers have the same journal.
+func TestOneExcusedPeerEndsTheWait(t *testing.T) {
+	for _, excused := range []Rank{1, 2} {
+		p := newHarness(t, 0, func(c *Config) { c.Names, c.Position = []string{"n0", "n1", "n2", "n3"}, journalEnd })
+		for _, rank := range []Rank{1, 2} {
+			hello := newHello(rank, Incarnation(rank)+1)
+			hello.Names = p.machine.cfg.Names
+			heartbeat := restartedPeer()
+			heartbeat.ExcusedFromWait = rank == excused
+			p.setHeartbeat(p.connect(hello), heartbeat)
+		}
+		p.advance(5 * time.Second)
+		p.expect("!Fact:waiting for peers", "To:active")
+	}
+}
+
 // The excuse belongs to the peer's state, which this node may not have fetched.
 func TestExcuseOfADeadPeerDoesNotCount(t *testing.T) {
 	p := newRestartedHarness(t, false)
