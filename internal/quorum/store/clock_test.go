@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/internal/replica"
+	"holdfast/internal/storage/journal"
 )
 
 const (
@@ -50,5 +51,20 @@ func TestDamagedClockFileIsIgnored(t *testing.T) {
 			}
 		}
 		whole[i] ^= 0x10
+	}
+}
+
+// Counting the quiet time as downtime too would end a lease early.
+func TestQuietTimeCountsOnce(t *testing.T) {
+	f := newFixture(t)
+	uptime := time.Hour
+	f.store.clock = journal.VirtualClock(func() time.Duration { return uptime })
+	f.appendEntry(1)
+	for quiet := time.Minute; quiet <= 3*time.Minute; quiet += time.Minute {
+		uptime = time.Hour + quiet
+		f.must(f.store.SaveClock(entryTime.Add(quiet)))
+		if passed := f.store.Now().Sub(entryTime); passed != quiet {
+			t.Errorf("the clock continues %v after the last entry, want %v", passed, quiet)
+		}
 	}
 }
