@@ -93,7 +93,7 @@ func TestViewsOfAPool(t *testing.T) {
 	s.wantMatch("show idle", 0, `(?s)^idle: pool: 2 free, 0 held\n.*"a\\u202eb" +free +-\n\nNext: a resource`)
 	s.wantMatch("ls --state free", 0, `idle +pool: 2 free, 0 held +- `)
 	s.startCLI("", "show", "idle", "-f", "-o", "json").wantLine(`{"holders":[],"holders_total":0,"key":"idle","mode":"pool","slots":2,"slots_used":0}`)
-	s.startCLI("", "show", "unused", "-f").wantEvent("unused: free")
+	s.startCLI("", "show", "unused", "-f").wantEvent("unused: no holders")
 	follower := s.startCLI("", "show", "lab", "-f")
 	if text := follower.nextLine() + follower.nextLine(); !regexp.MustCompile(`lab: pool with 1 holder +ann .* resource=pixel-1$`).MatchString(text) {
 		t.Error(text)
