@@ -98,8 +98,9 @@ func TestRunAtATerminal(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
 	// After it has sent the signal, a terminal flushes its output and echoes the key, which can garble the response.
+	// The shell defers a trap whose signal comes just before its read, so each read times out after 0.1 s.
 	x, cmd := startAtTerminal(t, s.env(), holdfast.Path(), "run", "job", "--", "/bin/sh", "-c",
-		`stty noflsh -echo; trap 'echo INT' INT; trap 'echo QUIT' QUIT; trap 'echo HUP' HUP; trap 'echo TERM; exit 3' TERM; echo ready; while :; do read line && echo "read $line"; done`)
+		`stty noflsh -echo -icanon min 0 time 1; trap 'echo INT' INT; trap 'echo QUIT' QUIT; trap 'echo HUP' HUP; trap 'echo TERM; exit 3' TERM; echo ready; while :; do read line && echo "read $line"; done`)
 	x.wantLine("ready")
 	for range 3 {
 		x.typeKeys("\x03")
