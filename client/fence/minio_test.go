@@ -47,8 +47,8 @@ func startMinIO(t *testing.T) (newBucket func(*testing.T) fence.Store) {
 	harness.FullTier(t)
 	minio := harness.PinnedRuntime(t, "minio").Program(t, "minio")
 	addr := harness.ReserveAddr(t)
-	signer := s3Signer{user: "test", secret: rand.Text(), next: new(http.Transport)}
-	t.Cleanup(signer.next.CloseIdleConnections)
+	// MinIO closes the connection after a 412 without saying so, and net/http does not repeat a PUT.
+	signer := s3Signer{user: "test", secret: rand.Text(), next: &http.Transport{DisableKeepAlives: true}}
 	cmd := exec.Command(minio, "server", "--quiet", "--address", addr, t.TempDir())
 	cmd.Env = []string{"HOME=" + t.TempDir(), "MINIO_ROOT_USER=" + signer.user, "MINIO_ROOT_PASSWORD=" + signer.secret, "MINIO_BROWSER=off", "MINIO_UPDATE=off"}
 	harness.Start(t, cmd)
