@@ -52,7 +52,7 @@ func (s *Server) newSocketClient(r *http.Request, caller *auth.Caller) ws.Client
 			if at.Name == "" || at.Here {
 				return nil
 			}
-			return &ws.Address{Native: at.Native, HTTP: basepath.Add(r.Context(), s.urlForClient(r, at))}
+			return &ws.Address{Native: at.Native, HTTP: basepath.Add(r.Context(), s.urlForClient(r, at)), ClusterID: at.ClusterID}
 		},
 	}
 	if s.cfg.Auth != nil {

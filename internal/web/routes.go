@@ -18,7 +18,7 @@ import (
 func (s *Server) newRouter() http.Handler {
 	r := chi.NewRouter()
 	r.Use(s.logAndRecover, setBodyDeadline, s.chargeRequestMemory, secureHeaders, s.checkForwardSignature, s.limitClientAddress,
-		s.checkHost, s.handleCORS, s.checkOrigin)
+		s.checkHost, s.handleCORS, s.checkOrigin, s.checkClusterID)
 	r.NotFound(s.notFound)
 	r.MethodNotAllowed(s.methodNotAllowed(r))
 

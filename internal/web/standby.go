@@ -85,7 +85,7 @@ func (s *Server) redirectResponse(r *http.Request, at node.ActiveNode) *reply.Re
 		return reply.Fail(reply.NoActive, "this node cannot forward the request to the active node, "+at.Name+": retry there")
 	}
 	s.node.NoteRedirect()
-	location := target + s.cfg.BasePath + r.URL.RequestURI()
+	location := target + s.cfg.BasePath + redirectURI(r, at.ClusterID)
 	return (&reply.Response{Status: http.StatusTemporaryRedirect, Body: redirectBody{"moved", at.Name, location}}).With("Location", location)
 }
 

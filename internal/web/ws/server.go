@@ -60,6 +60,8 @@ type Client struct {
 type Address struct {
 	Native string `json:"native"`
 	HTTP   string `json:"http"` // "" if every known address leads back to this node
+
+	ClusterID string `json:"cluster_id,omitempty"` // for the query of the next handshake
 }
 
 // Server owns the open WebSockets, which net/http no longer tracks.
