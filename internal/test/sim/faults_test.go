@@ -35,7 +35,7 @@ func TestRaftFaults(t *testing.T) {
 func TestHolderFaults(t *testing.T) {
 	runMutations(t, holderMutations, "^TestSimulation$", "-seeds")
 	runMutations(t, mergeMutations, "^TestMerge", "-seeds")
-	runMutations(t, holderMutations, "^TestRaftSimulation$", "-raft-seeds")
+	runMutations(t, holderMutations, "^TestRaft(Simulation|RefusesARolledBackNode)$", "-raft-seeds")
 }
 
 // runMutations runs the tests that match a pattern against each mutation. seedsFlag is their flag
