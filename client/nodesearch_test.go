@@ -154,29 +154,42 @@ func TestSlowLookupDelaysNoOtherAddress(t *testing.T) {
 	})
 }
 
-// Over a slow link, a dial with every poll would use up the connections that an outbound proxy allows.
-func TestSearchLimitsPendingDialsOfAURL(t *testing.T) {
-	inBubble(t, 2, func(h *harness) {
-		link := &faultyLink{net: h.net}
-		h.net.Add("balancer:7620", h.nodes[0])
-		tunnel := func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return link.dial(ctx, network, "balancer:7620")
-		}
-		h.client = h.newClient([]string{"https://locks"}, WithDialer(tunnel), WithFollow(FollowConfigured))
-		h.acquire("first")
-		time.Sleep(time.Second) // until all initial connections are open
-		before := link.open.Load()
-		link.delay.Store(int64(4 * time.Second))
-		h.nodes[1].SetRole(wire.RoleActive, "", "")
-		h.nodes[0].Demote("private:7620", "n2")
-		h.net.Add("balancer:7620", h.nodes[1])
-		for at, want := range map[time.Duration]int{900 * time.Millisecond: 2, 1900 * time.Millisecond: 3} {
-			time.AfterFunc(at, func() {
-				if pending := int(link.open.Load() - before); pending != want {
-					h.Errorf("after %v, %d dials are pending, want %d", at, pending, want)
+// Over a slow link, a dial of a URL with every poll would use up the connections that an outbound proxy
+// allows. A TCP balancer needs them all, because nothing else replaces a dial that hangs.
+func TestSearchLimitsPendingDialsOfEachURL(t *testing.T) {
+	const unlimited = -1
+	for name, c := range map[string]struct {
+		addrs []string
+		want  map[time.Duration]int // pending dials after that time
+	}{
+		"one URL":  {[]string{"https://a"}, map[time.Duration]int{900 * time.Millisecond: 2, 1900 * time.Millisecond: 3}},
+		"two URLs": {[]string{"https://a", "https://b"}, map[time.Duration]int{900 * time.Millisecond: 4}},
+		"TCP":      {[]string{"a"}, map[time.Duration]int{1900 * time.Millisecond: unlimited}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 2, func(h *harness) {
+				link := &faultyLink{net: h.net}
+				h.net.Add("balancer:7620", h.nodes[0])
+				dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
+					return link.dial(ctx, network, "balancer:7620")
 				}
+				h.client = h.newClient(c.addrs, WithDialer(dial), WithFollow(FollowConfigured))
+				h.acquire("first")
+				time.Sleep(time.Second) // until all initial connections are open
+				before := link.open.Load()
+				link.delay.Store(int64(4 * time.Second))
+				h.nodes[1].SetRole(wire.RoleActive, "", "")
+				h.nodes[0].Demote("private:7620", "n2")
+				h.net.Add("balancer:7620", h.nodes[1])
+				for at, want := range c.want {
+					time.AfterFunc(at, func() {
+						if pending := int(link.open.Load() - before); pending != want && (want != unlimited || pending < 8) {
+							h.Errorf("after %v, %d dials are pending, want %d", at, pending, want)
+						}
+					})
+				}
+				h.acquire("second")
 			})
-		}
-		h.acquire("second")
-	})
+		})
+	}
 }
