@@ -24,13 +24,13 @@ func redirectURI(r *http.Request, clusterID string) string {
 // otherwise removes the ID from the query. The client may retry, because a cluster's ID can change.
 func (s *Server) checkClusterID(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if query, redirected := strings.CutPrefix(r.URL.RawQuery, clusterIDField); redirected {
-			id, rest, _ := strings.Cut(query, "&")
+		if before, query, redirected := strings.Cut("&"+r.URL.RawQuery, "&"+clusterIDField); redirected {
+			id, after, _ := strings.Cut(query, "&")
 			if id != s.node.NodeList().Cluster {
 				reply.Send(w, r, reply.Fail(reply.NoActive, otherClusterMessage))
 				return
 			}
-			r.URL.RawQuery = rest
+			r.URL.RawQuery = strings.Trim(before+"&"+after, "&")
 		}
 		next.ServeHTTP(w, r)
 	})

@@ -42,7 +42,7 @@ func TestRedirectTakesNoLockInAnotherInstallation(t *testing.T) {
 			}
 			_, moved := acquire(standby, "/v1/acquire?key=k")
 			path := strings.TrimPrefix(moved.Location, active.url())
-			socketPath := "/v1/ws?cluster_id=" + movedClusterID(standby)
+			socketPath := "/v1/ws?page=1&cluster_id=" + movedClusterID(standby)
 			for _, other := range []*node{cluster.nodes[0], cluster.nodes[1], single.nodes[0]} {
 				if code, answer := acquire(other, path); code != http.StatusServiceUnavailable || !strings.Contains(answer.Detail, "HOLDFAST_ADVERTISE_HTTP") {
 					t.Errorf("%s%s: got %d %+v, want a refusal", other.url(), path, code, answer)
