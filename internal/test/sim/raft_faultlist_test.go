@@ -28,8 +28,8 @@ var raftMutations = []mutation{
 	{"13: ignore a commit beyond the log", "quorum/peers.go", "\tcurrent := ", "\tm.Commit = new(min(m.GetCommit(), e.lastIndex()))\n\tcurrent := ", 100},
 	{"14: a former member helps to found a cluster", "quorum/peers.go", "e.raft == nil || e.refusesNewCluster()", "e.raft == nil", 100},
 	{"15: a membership change follows entries in flight", "quorum/propose.go", " && e.nextMembershipChange() == nil", "", 500},
-	{"15: a batch follows a membership change in flight", "quorum/propose.go", "e.table.applied >= p.changeIndex && e.nextMembershipChange() == nil",
-		"(e.table.applied < p.changeIndex || e.nextMembershipChange() == nil)", 500},
+	{"15: a batch follows a membership change in flight", "quorum/propose.go", "if !e.mayPropose() {",
+		"if !e.mayPropose() {\nif e.epoch.active && e.table.applied < e.epoch.pipeline.changeIndex && e.batchDue() {\ne.proposeBatch()\ne.drainRaft()\n}", 500},
 	{"16: a removed leader stays", "quorum/raft.go", "StepDownOnRemoval:         true,", "", 100},
 	{"17: a founder need not be first in every list", "quorum/bootstrap.go", "case e.mesh.FirstListedBy(", "case false && e.mesh.FirstListedBy(", 100},
 
