@@ -22,7 +22,7 @@ func TestRefusalOfAnotherClusterHasCORSHeaders(t *testing.T) {
 func TestOwnClusterIDIsRemovedFromTheQuery(t *testing.T) {
 	s := newServer(t, Config{}, nil)
 	own := clusterIDField + s.node.NodeList().Cluster
-	for query, want := range map[string]string{own: "", own + "&key=a%26b": "key=a%26b"} {
+	for query, want := range map[string]string{own: "", own + "&key=a%26b": "key=a%26b", "key=k&" + own + "&lease=9": "key=k&lease=9"} {
 		got := "no call"
 		next := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got = r.URL.RawQuery })
 		s.checkClusterID(next).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("POST", "/v1/acquire?"+query, nil))
