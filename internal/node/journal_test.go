@@ -30,7 +30,7 @@ type memJournalEntry struct {
 }
 
 func (j *memJournal) Replay(each func(replica.Time, replica.Position, []byte) error) error {
-	for _, e := range j.entries {
+	for _, e := range j.copyEntries() {
 		if err := each(e.now, e.position, e.data); err != nil {
 			return err
 		}
@@ -46,7 +46,9 @@ func (j *memJournal) Append(now replica.Time, at replica.Position, head, run []b
 
 func (j *memJournal) AppendChunk(now replica.Time, at replica.Position, head, run []byte, first, last bool) {
 	if first {
+		j.mu.Lock()
 		j.entries = nil
+		j.mu.Unlock()
 	}
 	j.Append(now, at, head, run)
 }
@@ -64,6 +66,13 @@ func (j *memJournal) SlowestCall() time.Duration {
 }
 
 func (j *memJournal) Invalidate() { j.invalidations++ }
+
+// copyEntries is how a test reads the entries, because the node's timer may append at any time.
+func (j *memJournal) copyEntries() []memJournalEntry {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return slices.Clone(j.entries)
+}
 
 // lastPosition returns the position of the last entry.
 func (j *memJournal) lastPosition() replica.Position {
@@ -114,13 +123,13 @@ func TestSlowDiskOfASingleNode(t *testing.T) {
 		expect(node.DiskOK)
 
 		j.slowestCall = 2 * time.Second
-		entries := len(j.entries)
+		entries := len(j.copyEntries())
 		n.OnDurable(j.lastPosition())
 		time.Sleep(9 * time.Second)
 		expect(node.DiskSlow)
 		time.Sleep(time.Minute)
 		expect(node.DiskOK)
-		if probes := len(j.entries) - entries; probes != 9 {
+		if probes := len(j.copyEntries()) - entries; probes != 9 {
 			t.Errorf("%d probes, want one per second while the disk counts as slow", probes)
 		}
 	})
@@ -183,7 +192,7 @@ func TestStateSurvivesRestart(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				j := new(memJournal)
 				first := startNode(t, func(c *node.Config) { c.Journal = j })
-				for more := first.CaptureChunk(true); more && len(j.entries) < 1; {
+				for more := first.CaptureChunk(true); more && len(j.copyEntries()) < 1; {
 					more = first.CaptureChunk(false)
 				}
 				var x, y recordingSink
@@ -197,7 +206,7 @@ func TestStateSurvivesRestart(t *testing.T) {
 				sum := tableChecksum(first)
 
 				// Restart twenty seconds later, on a clock that continues the old one.
-				file := &memJournal{entries: slices.Clone(j.entries)}
+				file := &memJournal{entries: j.copyEntries()}
 				last := locks.Time(0)
 				for _, e := range file.entries {
 					last = max(last, locks.Time(e.now))
@@ -247,7 +256,7 @@ func FuzzRestore(f *testing.F) {
 	s := n.Open(locks.Origin{Owner: "x"}, &x)
 	s.Do([]locks.Command{acquireWithTicket("a", 1, 1), acquireWithTicket("a", 2, 2), acquireCommand("b", 3, time.Minute)})
 	n.CaptureChunk(true)
-	for _, e := range j.entries {
+	for _, e := range j.copyEntries() {
 		f.Add(uint64(e.position.Epoch), uint64(e.position.Seq), e.data)
 	}
 	f.Fuzz(func(t *testing.T, epoch, seq uint64, text []byte) {

@@ -22,7 +22,7 @@ func lineageOf(n *node.Node) (l replica.Lineage) {
 
 // lineageHeaders counts the entries of a journal that state the lineage.
 func (j *memJournal) lineageHeaders() (count int) {
-	for _, e := range j.entries {
+	for _, e := range j.copyEntries() {
 		if _, known, _, _ := codec.ReadHeader(e.data); known {
 			count++
 		}
@@ -43,15 +43,15 @@ func TestJournalKeepsTheLineage(t *testing.T) {
 		s := nodes[0].Open(locks.Origin{Owner: "x"}, new(recordingSink))
 		defer s.Close()
 		for round, key := range []string{"before a snapshot", "after one"} {
-			entries, headers := len(journals[0].entries), journals[0].lineageHeaders()
+			entries, headers := len(journals[0].copyEntries()), journals[0].lineageHeaders()
 			s.Do([]locks.Command{acquireCommand(key, 1, time.Minute)})
 			time.Sleep(time.Second)
 			synctest.Wait()
-			if j := journals[0]; len(j.entries) != entries+1 || j.lineageHeaders() != headers {
-				t.Errorf("%s: a grant adds %d entries, %d with the lineage", key, len(j.entries)-entries, j.lineageHeaders()-headers)
+			if j := journals[0]; len(j.copyEntries()) != entries+1 || j.lineageHeaders() != headers {
+				t.Errorf("%s: a grant adds %d entries, %d with the lineage", key, len(j.copyEntries())-entries, j.lineageHeaders()-headers)
 			}
 			for i, n := range nodes {
-				restarted, _ := startMember(t, replica.Rank(i), nil, func(c *node.Config) { c.Journal = &memJournal{entries: slices.Clone(journals[i].entries)} })
+				restarted, _ := startMember(t, replica.Rank(i), nil, func(c *node.Config) { c.Journal = &memJournal{entries: journals[i].copyEntries()} })
 				if got, want := lineageOf(restarted), lineageOf(n); len(want) == 0 || !slices.Equal(got, want) {
 					t.Errorf("%s, n%d restarts with the lineage %v; want %v", key, i+1, got, want)
 				}
@@ -68,7 +68,7 @@ func startJournaledPair(t *testing.T, change func(*replica.Config), journalFirst
 	for i := range nodes {
 		journals[i] = new(memJournal)
 		nodes[i], links[i] = startMember(t, replica.Rank(i), change, func(c *node.Config) { c.Journal, c.JournalFirst = journals[i], journalFirst })
-		if nodes[i].CaptureChunk(true) || len(journals[i].entries) > 0 {
+		if nodes[i].CaptureChunk(true) || len(journals[i].copyEntries()) > 0 {
 			t.Error("a node without a state writes to its journal")
 		}
 	}
@@ -118,7 +118,7 @@ func TestSnapshotInChunks(t *testing.T) {
 		if want := [][2]bool{{true, false}, {true, false}, {false, true}}; !slices.Equal(j.flags, want) {
 			t.Errorf("chunks %v; want %v", j.flags, want)
 		}
-		restarted := startNode(t, func(c *node.Config) { c.Journal = &memJournal{entries: slices.Clone(j.entries)} })
+		restarted := startNode(t, func(c *node.Config) { c.Journal = &memJournal{entries: j.copyEntries()} })
 		if tableChecksum(restarted) != tableChecksum(n) {
 			t.Error("the snapshot restores another state")
 		}

@@ -69,7 +69,7 @@ func TestHistoryIsRestoredFromTheJournal(t *testing.T) {
 		defer s.Close()
 		s.Do([]locks.Command{acquireCommand("a", 1, time.Minute)})
 		s.Do([]locks.Command{{Op: locks.OpRelease, Ref: 2, Key: []byte("a"), Token: x.lastGrantToken(t)}})
-		if records, _ := start(&memJournal{entries: slices.Clone(j.entries)}).History().Find(history.Query{Limit: 10}); len(records) != 1 {
+		if records, _ := start(&memJournal{entries: j.copyEntries()}).History().Find(history.Query{Limit: 10}); len(records) != 1 {
 			t.Errorf("the history has %v", records)
 		}
 	})

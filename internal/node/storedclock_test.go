@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,12 +9,6 @@ import (
 	"holdfast/internal/node"
 	"holdfast/internal/replica"
 )
-
-func (j *memJournal) copyEntries() []memJournalEntry {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return slices.Clone(j.entries)
-}
 
 // leaseAfterReboot returns what is left of the lease of "job" if the downtime cannot be measured.
 func leaseAfterReboot(t *testing.T, j *memJournal) time.Duration {

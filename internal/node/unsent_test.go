@@ -2,7 +2,6 @@ package node_test
 
 import (
 	"errors"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -148,7 +147,7 @@ func TestRefusedAcquireLeavesNoLockInTheJournal(t *testing.T) {
 				_, sink := n.submit(acquireCommand("a", 1, time.Hour), hourAcquireWithTicket("b", 2, 1))
 				n.Step(refuse)
 				wantReplies(t, sink, "1 moved a", "2 moved b", "0 moved ")
-				restarted := startDiskNode(t, &memJournal{entries: slices.Clone(n.journal.entries)})
+				restarted := startDiskNode(t, &memJournal{entries: n.journal.copyEntries()})
 				restarted.wantHeld(1)
 				passGrace(restarted)
 				restarted.wantHeld(0)
