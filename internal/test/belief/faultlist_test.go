@@ -49,7 +49,7 @@ var seededFaults = []struct{ name, file, old, changed string }{
 	// A merge goes by what clients were told.
 	{"a merge prefers an unclaimed grant", "internal/locks/merge_key.go", "slices.SortStableFunc(m.candidates, deliveredFirst)", ""},
 	{"a merge applies a withdrawal", "internal/locks/tombstones.go", " && e.Flags&Unclaimed == 0", ""},
-	{"a merge ends a later grant of a ticket", "internal/locks/outcomeset.go", "max(c.refOrToken>>3, t.wallClock(t.lastSent(c))) < o.grantsBefore", "found"},
+	{"a merge ends a later grant of a ticket", "internal/locks/outcomeset.go", "t.isGrantOlder(c, o.grantsBefore)", "found"},
 	{"a merge forgets a release by ticket", "internal/web/api_release.go", ", ThenRelease: true", ""},
 	{"a merge forgets a cancel by ticket", "internal/locks/commands.go", "t.recordCancelTicket(now, c)", ""},
 	{"a merge forgets a final extension", "internal/locks/outcomes.go", "case c.Final && c.mayShorten():", "case false:"},
