@@ -1,6 +1,8 @@
 package config
 
 import (
+	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -52,7 +54,34 @@ func (s *Settings) checkCluster() {
 		return
 	}
 	s.checkOwnPort()
+	s.checkPeersCanConnect()
 	s.checkAdvertised()
+}
+
+// checkPeersCanConnect refuses a node that listens on loopback by default while a peer is on another
+// host. Such nodes never link, and in priority mode each becomes active.
+func (s *Settings) checkPeersCanConnect() {
+	if !s.defaultsToLoopback("HOLDFAST_HTTP_ADDR") {
+		return
+	}
+	remote := slices.IndexFunc(s.Peers, func(p peer) bool { return p.name != s.Node && !p.isOnLoopback() })
+	if remote < 0 {
+		return
+	}
+	_, httpPort := splitAddr(s.HTTPAddr)
+	advice := fmt.Sprintf("set HOLDFAST_HTTP_ADDR=:%d", httpPort)
+	if _, port := splitAddr(s.NativeAddr); s.defaultsToLoopback("HOLDFAST_NATIVE_ADDR") {
+		advice += fmt.Sprintf(" and HOLDFAST_NATIVE_ADDR=:%d", port)
+	}
+	s.refuseAtStart("HOLDFAST_HTTP_ADDR", "names no host, so the node would listen on loopback, where the peer %s cannot reach it: "+
+		"%s to listen on every interface, or write %s if a proxy on this host passes the peers on", s.Peers[remote], advice, s.HTTPAddr)
+}
+
+// defaultsToLoopback reports whether a listen address is loopback only because it is unset or a bare port.
+func (s *Settings) defaultsToLoopback(name string) bool {
+	st := s.lookup(name)
+	host, _ := splitAddr(st.value.String())
+	return s.Valid(name) && host == "127.0.0.1" && !strings.Contains(st.rawText, host)
 }
 
 // checkOwnPort refuses the native port in this node's entry. Any other port may be mapped to the HTTP port.

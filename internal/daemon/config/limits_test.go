@@ -31,7 +31,7 @@ func TestDefaultsFitTheMemoryLimit(t *testing.T) {
 	if s := Load(Sources{Memory: 1 << 40}); len(s.Lowered) > 0 || s.MaxKeys != 10_000_000 {
 		t.Errorf("1 TiB: %d keys, lowered %q", s.MaxKeys, s.Lowered)
 	}
-	testenv.Set(t, "HOLDFAST_HTTP_STANDBY=forward", "HOLDFAST_PEERS=a=http://a:1,b=http://b:1")
+	testenv.Set(t, "HOLDFAST_HTTP_STANDBY=forward", "HOLDFAST_PEERS=a=http://a:1,b=http://b:1", behindProxyEnv)
 	if s := Load(Sources{Memory: 1 << 30}); s.MaxConnections != 5461 || s.MaxKeys/100_000 != 5 {
 		t.Errorf("1 GiB in a priority cluster with forwarding: %d connections, %d keys", s.MaxConnections, s.MaxKeys)
 	}

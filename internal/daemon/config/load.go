@@ -96,8 +96,8 @@ func (s *Settings) addWarning(name, format string, args ...any) {
 	s.Warnings = append(s.Warnings, name+": "+fmt.Sprintf(format, args...))
 }
 
-// refuseAtStart reports a secret that does not protect the node. At a reload that is only a warning,
-// because a refusal would also keep revocations from applying.
+// refuseAtStart reports a problem that prevents a start. At a reload it is only a warning, because a
+// refusal would also keep revocations from applying.
 func (s *Settings) refuseAtStart(name, format string, args ...any) {
 	if s.sources.reloading {
 		s.addWarning(name, format, args...)

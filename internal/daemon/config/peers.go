@@ -22,6 +22,11 @@ func (p peer) String() string { return string(p.name) + "=" + string(p.url) }
 // host returns the host of the peer's URL, without the brackets of an IPv6 address.
 func (p peer) host() string { return p.url.parsed().Hostname() }
 
+// isOnLoopback reports whether the peer's host is loopback, or a name that resolves to it.
+func (p peer) isOnLoopback() bool {
+	return isLoopbackHost(p.host()) || resolvesToLoopback(string(p.addrWithPort(0)))
+}
+
 // peerList lists all nodes of the cluster in priority order.
 type peerList []peer
 

@@ -119,7 +119,7 @@ func (s *Settings) checkAnonymous() {
 		return
 	}
 	for _, name := range []string{"HOLDFAST_NATIVE_ADDR", "HOLDFAST_HTTP_ADDR"} {
-		if st := s.lookup(name); st.valid && !listensOnLoopback(st.value.String()) {
+		if st := s.lookup(name); st.valid && !resolvesToLoopback(st.value.String()) {
 			s.addProblem(name, "%s is beyond loopback, and authentication is off: set HOLDFAST_AUTH_TOKEN or HOLDFAST_TOKENS_FILE, "+
 				"or set HOLDFAST_ALLOW_ANONYMOUS=true to let anyone who can connect take and release every lock", st.value.String())
 			return
@@ -127,8 +127,11 @@ func (s *Settings) checkAnonymous() {
 	}
 }
 
-// listensOnLoopback resolves a name as the listener will.
-func listensOnLoopback(addr string) bool {
-	resolved, err := net.ResolveTCPAddr("tcp", addr)
+// resolveTCPAddr is replaced in tests.
+var resolveTCPAddr = net.ResolveTCPAddr
+
+// resolvesToLoopback resolves a name as a listener does.
+func resolvesToLoopback(addr string) bool {
+	resolved, err := resolveTCPAddr("tcp", addr)
 	return err == nil && resolved.IP.IsLoopback()
 }

@@ -27,7 +27,7 @@ func TestOnlyExpansion(t *testing.T) {
 func TestSecretThatOnlyAShellWouldExpandIsRefused(t *testing.T) {
 	for _, vars := range [][]string{
 		{"HOLDFAST_AUTH_TOKEN=${horse_battery}"},
-		{"HOLDFAST_CLUSTER_SECRET_FILE=" + writeTempFile(t, "$(openssl rand horse)\n"), remotePeersEnv, "HOLDFAST_NODE=n1"},
+		{"HOLDFAST_CLUSTER_SECRET_FILE=" + writeTempFile(t, "$(openssl rand horse)\n"), remotePeersEnv, behindProxyEnv, "HOLDFAST_NODE=n1"},
 	} {
 		if got := fmt.Sprint(loadEnv(t, vars...).Problems); !strings.Contains(got, "easy to guess") || strings.Contains(got, "horse") {
 			t.Errorf("%s: %s", vars[0], got)
@@ -53,7 +53,7 @@ func TestShellSyntaxInLoadedSettings(t *testing.T) {
 	} {
 		s := loadEnv(t, c.variable)
 		if strings.Contains(c.variable, "CLUSTER_SECRET") {
-			s = loadEnv(t, c.variable, remotePeersEnv, "HOLDFAST_NODE=n1")
+			s = loadEnv(t, c.variable, remotePeersEnv, behindProxyEnv, "HOLDFAST_NODE=n1")
 		}
 		got := strings.Join(s.Warnings, "\n")
 		if len(s.Problems) > 0 || strings.Contains(got, "literal") != (c.want != "") || !strings.Contains(got, c.want) || strings.Contains(got, "horse") {

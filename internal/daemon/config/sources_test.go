@@ -117,7 +117,7 @@ func TestWarnings(t *testing.T) {
 }
 
 func TestPeerDefaultsFollowTheNode(t *testing.T) {
-	vars := []string{"HOLDFAST_NODE=a", "HOLDFAST_PEERS=a=a:8000,b=b", clusterSecretEnv}
+	vars := []string{"HOLDFAST_NODE=a", "HOLDFAST_PEERS=a=a:8000,b=b", behindProxyEnv, clusterSecretEnv}
 	if got := loadEnv(t, append(vars, "HOLDFAST_HTTP_ADDR=127.0.0.1:8000")...).Problems; len(got) != 1 || !strings.Contains(got[0], `"b=b" needs a port`) {
 		t.Errorf("on another port: %q", got)
 	}

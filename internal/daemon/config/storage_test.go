@@ -16,7 +16,7 @@ import (
 func TestDefaultStorage(t *testing.T) {
 	existing := t.TempDir()
 	const xdg, service = "XDG_STATE_HOME=/state", "STATE_DIRECTORY=/service"
-	cluster := []string{xdg, remotePeersEnv, clusterSecretEnv, "HOLDFAST_NODE=n2"}
+	cluster := []string{xdg, remotePeersEnv, behindProxyEnv, clusterSecretEnv, "HOLDFAST_NODE=n2"}
 	raft := slices.Concat(cluster, []string{"HOLDFAST_CLUSTER_MODE=raft"})
 	noPorts := []string{xdg, service, "HOLDFAST_NATIVE_ADDR=127.0.0.1:0", "HOLDFAST_HTTP_ADDR=127.0.0.1:0"}
 	for name, c := range map[string]struct {

@@ -19,7 +19,7 @@ func TestTLSRelations(t *testing.T) {
 		"no certificate": {tlsEnv(n1)[1:], "HOLDFAST_TLS_CERT: is required with HOLDFAST_TLS_KEY"},
 		"clients alone":  {[]string{"HOLDFAST_TLS_CLIENT_CA=" + ca.File}, "HOLDFAST_TLS_CERT: is required with HOLDFAST_TLS_CLIENT_CA"},
 		"swapped":        {tlsEnv(certstest.Pair{Cert: n1.Cert, Key: n2.Key}), "HOLDFAST_TLS_KEY: " + n2.Key + " is not the key of the certificate in " + n1.Cert},
-		"http in the list": {append(tlsEnv(n1), remotePeersEnv, clusterSecretEnv, "HOLDFAST_NODE=n1"),
+		"http in the list": {append(tlsEnv(n1), remotePeersEnv, behindProxyEnv, clusterSecretEnv, "HOLDFAST_NODE=n1"),
 			"HOLDFAST_PEERS: has n1=http://10.0.0.1:7621 for this node, which serves https: write https:// there"},
 		"https in the list": {[]string{"HOLDFAST_PEERS=n1=https://10.0.0.1:7621", clusterSecretEnv, "HOLDFAST_NODE=n1"},
 			"HOLDFAST_PEERS: has n1=https://10.0.0.1:7621 for this node, which serves http: write http:// there, or set HOLDFAST_TLS_CERT"},
@@ -43,7 +43,7 @@ func TestCertificateHost(t *testing.T) {
 		"n1=https://a.example:7621,n2=https://b.example:7621": "b.example",
 		"n1=https://[fd00::1]:7621,n2=https://[fd00::2]:7621": "fd00::2",
 	} {
-		if got := loadEnv(t, "HOLDFAST_PEERS="+peers, "HOLDFAST_NODE=n2").CertificateFiles().Host; got != want {
+		if got := loadEnv(t, "HOLDFAST_PEERS="+peers, behindProxyEnv, "HOLDFAST_NODE=n2").CertificateFiles().Host; got != want {
 			t.Errorf("peers %q: host %q, want %q", peers, got, want)
 		}
 	}
