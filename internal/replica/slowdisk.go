@@ -53,7 +53,7 @@ func (m *Machine) shouldLeaveSlowDisk() bool {
 		return false
 	}
 	found := false
-	m.forEachPeer(func(r Rank, _ *peer) { found = found || (m.isSwitchoverCandidate(r) && !m.hasSlowDisk(r)) })
+	m.forEachPeer(func(r Rank, _ *peer) { found = found || (m.isSwitchoverCandidate(r) && m.drawback(r) == NoDrawback) })
 	return found
 }
 

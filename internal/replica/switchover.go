@@ -71,7 +71,7 @@ func (m *Machine) checkSwitchover() {
 }
 
 // tryNextCandidate freezes the node and begins to prepare the highest-priority synced standby that
-// has not been tried. One with a slow disk comes last, and only if this node has to give up its role.
+// has not been tried. One with a drawback comes last, and only if this node has to give up its role.
 func (m *Machine) tryNextCandidate() {
 	h := &m.switchover
 	if m.stopping { // a shutdown overrides the original reason: any node will do, and failback stays enabled
@@ -79,10 +79,7 @@ func (m *Machine) tryNextCandidate() {
 		h.maxRank = MaxNodes
 		h.requestedTarget = Nobody
 	}
-	h.target = m.firstCandidate(false)
-	if h.target == Nobody && h.reason != WhySlowDisk && h.reason != WhyFailback {
-		h.target = m.firstCandidate(true)
-	}
+	h.target = m.bestCandidate()
 	if h.target == Nobody {
 		switch {
 		case !m.shouldWaitForStandby():
@@ -100,18 +97,6 @@ func (m *Machine) tryNextCandidate() {
 	m.emitNote(FactSwitchover, h.target, h.reason.String())
 	m.freeze(freezeSwitchover)
 	m.actions.emit(HashState{For: HashPrepare})
-}
-
-// firstCandidate returns the highest-priority standby that the switchover has yet to try, or Nobody.
-func (m *Machine) firstCandidate(allowSlowDisk bool) Rank {
-	h, first := &m.switchover, Nobody
-	m.forEachPeer(func(r Rank, _ *peer) {
-		allowed := !h.tried.has(r) && r <= h.maxRank && (h.requestedTarget == Nobody || h.requestedTarget == r)
-		if first == Nobody && allowed && m.isSwitchoverCandidate(r) && (allowSlowDisk || !m.hasSlowDisk(r)) {
-			first = r
-		}
-	})
-	return first
 }
 
 func (m *Machine) isSwitchoverCandidate(r Rank) bool {

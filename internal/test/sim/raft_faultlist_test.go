@@ -60,7 +60,7 @@ var raftMutations = []mutation{
 	{"a failed failback is not counted", "replica/mesh_raft.go", "m.damping.recordFailback(m.now)", "", 100},
 	{"a leader resumes right after a stall", "quorum/disk.go", "e.now < e.disk.silentUntil || ", "", 100},
 	{"a slow disk campaigns first", "quorum/election.go", "if e.hasSlowDisk() {", "if false {", 100},
-	{"a slow disk is the first successor", "quorum/transfer.go", "return p.disk != replica.DiskSlow", "return true", 100},
+	{"a slow disk is the first successor", "replica/successor.go", "case disk == DiskSlow:", "case false:", 100},
 	{"a split key's waiters are appended", "locks/apply.go", "e.Kind == EventPrepend {", "false {", 100},
 	{"a new leader trusts older connections", "node/actions.go", "n.takeovers.Add(1)\n\tresumed :=", "resumed :=", 100},
 
