@@ -19,10 +19,10 @@ type confirmation struct {
 }
 
 // Confirm waits until what was read from the table in the given epoch is known to have been
-// committed and current. In priority mode it returns immediately.
+// committed and current. In priority mode it is AwaitReadable.
 func (n *Node) Confirm(ctx context.Context, epoch locks.Token) error {
 	if !n.linearizable {
-		return nil
+		return n.AwaitReadable(ctx)
 	}
 	result := make(chan bool, 1)
 	n.BeginConfirm(epoch, func(committed bool) { result <- committed })
@@ -37,7 +37,49 @@ func (n *Node) Confirm(ctx context.Context, epoch locks.Token) error {
 	}
 }
 
-// BeginConfirm is the non-blocking form of Confirm. done runs under the node's mutex.
+// AwaitReadable waits while a node in priority mode cannot tell that its table is current, as after a
+// pause or during a merge. The error is ErrNotActive or the cause of ctx. In Raft mode it returns
+// immediately.
+func (n *Node) AwaitReadable(ctx context.Context) error {
+	for !n.linearizable {
+		changed, err := n.checkReadable()
+		if changed == nil {
+			return err
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
+
+// checkReadable returns the result of AwaitReadable, or a channel that is closed when to ask again.
+func (n *Node) checkReadable() (<-chan struct{}, error) {
+	_, now := n.beginRequestSection()
+	defer n.finishSection()
+	switch d := n.dispositionLocked(now); {
+	case d == redirectRequest:
+		return nil, ErrNotActive
+	case n.priorityMachine.MayRead(engineTime(now)):
+		return nil, nil
+	}
+	if n.serviceChanged == nil {
+		n.serviceChanged = make(chan struct{})
+	}
+	return n.serviceChanged, nil
+}
+
+// wakeReadsLocked makes AwaitReadable look again.
+func (n *Node) wakeReadsLocked() {
+	if n.serviceChanged != nil {
+		close(n.serviceChanged)
+		n.serviceChanged = nil
+	}
+}
+
+// BeginConfirm is the non-blocking form of Confirm in Raft mode. done runs under the node's mutex.
 func (n *Node) BeginConfirm(epoch locks.Token, done func(committed bool)) {
 	n.beginRequestSection()
 	defer n.finishSection()

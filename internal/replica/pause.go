@@ -21,6 +21,12 @@ func (Suspended) input() {}
 // maxTickGap returns the longest time since the last tick that does not count as a pause.
 func (m *Machine) maxTickGap() time.Duration { return (m.cfg.FailureTimeout + m.cfg.Heartbeat) / 2 }
 
+// MayRead reports whether this node knows that it is active and has the cluster's state. Unlike
+// MayServe, that holds during a switchover.
+func (m *Machine) MayRead(now Time) bool {
+	return m.role == Active && m.freezeCauses&^freezeSwitchover == 0 && now.Sub(m.pause.lastTickAt) <= m.maxTickGap()
+}
+
 // detectPause starts pause recovery if the last tick is too old. It runs on every input, because a
 // message may arrive before the next tick. hidden is time that the monotonic clock did not count.
 func (m *Machine) detectPause(hidden time.Duration) {

@@ -54,7 +54,7 @@ func (s *Server) addDashboardRoutes(r chi.Router) {
 	s.addLoginRoutes(r, pages)
 	s.notFoundPage = s.authenticatePages(pages)(http.HandlerFunc(pages.NotFound))
 	r.Group(func(r chi.Router) {
-		r.Use(s.authenticatePages(pages), s.forwardActions, s.limitViews)
+		r.Use(s.authenticatePages(pages), s.forwardActions, s.confirmRoleForKeys, s.limitViews)
 		pages.Routes(r)
 	})
 }
@@ -67,6 +67,18 @@ func (s *Server) forwardActions(next http.Handler) http.Handler {
 		if target := s.forwardTarget(at); target != nil && ui.IsAction(r.URL.Path) && s.forwardsAll(r) {
 			s.forwardRequest(w, r, at.Name, target)
 			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// confirmRoleForKeys is middleware that delays the pages of keys until the node knows whether it is still
+// active. If it is not, the page says so. The other pages do not wait, so that they can show why.
+func (s *Server) confirmRoleForKeys(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if ui.ShowsKeys(r.URL.Path) {
+			_, epoch := s.node.RoleAndEpoch()
+			_ = s.node.Confirm(r.Context(), epoch)
 		}
 		next.ServeHTTP(w, r)
 	})

@@ -25,7 +25,8 @@ func (s *Server) requireActive(next http.Handler) http.Handler {
 	})
 }
 
-// requireActiveUnlessLocal is like requireActive, but lets any node serve a view that has local=1.
+// requireActiveUnlessLocal is like requireActive for views, and waits until the node knows that it
+// is active. Any node serves a view that has local=1.
 func (s *Server) requireActiveUnlessLocal(next http.Handler) http.Handler {
 	active := s.requireActive(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -33,6 +34,7 @@ func (s *Server) requireActiveUnlessLocal(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
+		_ = s.node.AwaitReadable(r.Context()) // after an error the node is not active, or confirmRead fails too
 		active.ServeHTTP(w, r)
 	})
 }

@@ -166,6 +166,11 @@ func IsAction(path string) bool {
 	return path == "/ui/force" || path == "/ui/remove" || path == resourcePath
 }
 
+// ShowsKeys reports whether path belongs to a page that says who holds a key.
+func ShowsKeys(path string) bool {
+	return path == "/ui/lock" || path == "/ui/locks" || path == "/ui/owner"
+}
+
 // canAct reports whether this node can serve or forward the actions of r's browser.
 func (u *UI) canAct(r *http.Request) bool {
 	return u.cfg.Mode == Full && u.servesOrForwards(r)
