@@ -70,14 +70,14 @@ func gate(ordinary []string) []phase {
 			{name: "race", flags: "-race -p 3 -parallel 4", packages: raced},
 			{name: "stress", flags: "-race", packages: e2e, tests: stress, args: "-stress 5s"},
 		}},
-		{
+		{ // A third lane would starve the programs that tests start, such as JVMs, on two cores.
 			{
+				java,
 				{name: "programs", flags: "-p 2 -parallel 4", packages: join(programs), skip: slices.Concat(ownStage, stress), remainder: true},
 				{name: "compat", flags: "-parallel 4", packages: compat, skip: compatBuilds, remainder: true},
-				{name: "shipped", module: "internal/test/deploy", packages: ".", tests: []string{"TestShippedSettingsKeepLocks"}},
+				{name: "cluster", flags: "-parallel 4", packages: cluster, remainder: true},
 			},
-			{java, drivers}, // This lane and the next mostly wait.
-			{scripts, {name: "cluster", flags: "-parallel 4", packages: cluster, remainder: true}},
+			{scripts, drivers, {name: "shipped", module: "internal/test/deploy", packages: ".", tests: []string{"TestShippedSettingsKeepLocks"}}},
 		},
 	}
 	for _, l := range slices.Concat(phases...) {
