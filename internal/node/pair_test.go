@@ -144,6 +144,9 @@ func startMember(t *testing.T, rank replica.Rank, change func(*replica.Config), 
 		t.Fatal(err)
 	}
 	n.Connect(c)
+	for range 2 { // otherwise it would wait beyond the start grace for a link
+		n.Step(replica.DialFailed{Peer: 1 - rank})
+	}
 	runInBackground(t, func(ctx context.Context) { n.Run(ctx) })
 	return n, c
 }

@@ -48,10 +48,12 @@ func (e *Engine) observeLeadership(m *pb.Message, commit uint64) {
 }
 
 // awaitVotes delays this node's next campaign so that an election can finish. Unlike a pre-vote, a
-// vote takes an fsync; campaignDueAt allows for a slow one.
+// vote takes an fsync; campaignDueAt allows for a slow one. A candidate needs a round trip for the
+// votes, and a voter one to hear of the result.
 func (e *Engine) awaitVotes() {
 	e.election.awaitingVotes = true
-	e.election.campaignAt = max(e.election.campaignAt, e.now.Add(2*e.nodeCfg.Heartbeat+e.jitter(e.nodeCfg.Heartbeat)))
+	wait := e.mesh.RoundTrip() + 2*e.nodeCfg.Heartbeat + e.jitter(e.nodeCfg.Heartbeat)
+	e.election.campaignAt = max(e.election.campaignAt, e.now.Add(wait))
 }
 
 func (e *Engine) jitter(limit time.Duration) time.Duration {

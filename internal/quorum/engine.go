@@ -125,7 +125,7 @@ func (e *Engine) Step(now replica.Time, in replica.Input, act *replica.Actions) 
 	case replica.Activated:
 		e.beginEpoch(in)
 	case replica.StopRequested:
-		e.stopDeadline = cmp.Or(e.stopDeadline, e.now.Add(3*e.nodeCfg.FailureTimeout))
+		e.stopDeadline = cmp.Or(e.stopDeadline, e.now.Add(3*e.transferTimeout()))
 		e.epoch.positionAtStop = e.epoch.position
 	case replica.SwitchoverRequested:
 		e.startTransfer(in.To, cmp.Or(in.Why, replica.WhyOperator))

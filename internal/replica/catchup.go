@@ -19,9 +19,9 @@ func (m *Machine) catchUp() bool {
 	}
 	e.fetchedFrom.add(ahead)
 	switch took := m.now.Sub(e.fetchStartedAt); {
-	case took >= fetchTimeout && m.role == Standby:
+	case took >= m.fetchTimeout() && m.role == Standby:
 		m.stepAside(WhyBehind)
-	case took >= max(m.cfg.RestartWait, fetchTimeout):
+	case took >= max(m.cfg.RestartWait, m.fetchTimeout()):
 		m.emitNote(FactBehind, ahead, "has "+m.peers[ahead].heartbeat.Position.String())
 		return true
 	case m.peers[ahead].link != 0 && m.isAlive(ahead) && !m.isFetchingFrom(ahead):
@@ -54,7 +54,8 @@ func (m *Machine) mostAdvancedPeer(exclude rankSet) Rank {
 func (m *Machine) isSilentSource(r Rank) bool {
 	p := &m.peers[r]
 	lacksEpoch := p.heartbeat.Role == Active && (!m.stateComplete || m.pos.Epoch < p.heartbeat.Position.Epoch)
-	return (lacksEpoch || m.election.fetchedFrom.has(r)) && !p.dead && m.now.Sub(p.lastHeardAt) < silentSourceTimeouts*m.cfg.FailureTimeout
+	limit := silentSourceTimeouts*m.cfg.FailureTimeout + linkRoundTrips*p.roundTrip.estimate
+	return (lacksEpoch || m.election.fetchedFrom.has(r)) && !p.dead && m.now.Sub(p.lastHeardAt) < limit
 }
 
 // isFetchingFrom reports whether a fetch from r is in progress, or waits to be retried. A source does

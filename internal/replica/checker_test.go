@@ -154,7 +154,7 @@ func (c *invariantChecker) checkSingleResponse(n *simNode, r clientRequest, a cl
 // checkFreezeLimit checks that requests are not parked for longer than maxFreeze plus the
 // failure-detection timeout.
 func (c *invariantChecker) checkFreezeLimit(n *simNode) {
-	m, limit := n.machine, maxFreeze+c.cluster.cfg.FailureTimeout
+	m, limit := n.machine, n.machine.maxFreeze()+c.cluster.cfg.FailureTimeout
 	if held := m.now.Sub(max(m.frozenAt, n.resumedAt)); m.role == Active && m.freezeCauses != 0 && held > limit {
 		c.fail("n%d is frozen for %v", n.rank, held)
 	}

@@ -23,7 +23,7 @@
 // A link begins with a Hello from each side, which the other may Refuse. Both sides then send a
 // Heartbeat every Config.Heartbeat, and immediately when its content changes. A heartbeat carries a
 // nonce and echoes the peer's; a peer counts as alive only while it echoes. A heartbeat with Ask
-// set is answered immediately.
+// set is answered immediately, which also measures the round trip.
 //
 // A node that is not active sends the active node a Follow with its position. The response is one
 // of:
@@ -69,6 +69,7 @@
 //	Refusals and ineligibility for promotion               mesh_refuse.go
 //	Peer lists that differ                                 mesh_ranks.go
 //	Heartbeats, liveness, which node is active             mesh_heartbeat.go
+//	Round trips, and the time limits that follow them      mesh_roundtrip.go, timeouts.go
 //	What heartbeats carry for operators                    mesh_notice.go
 //	Failback damping and suspension                        mesh_damping.go
 //	Links that use a retired secret                        mesh_retired.go

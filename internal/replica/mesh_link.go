@@ -32,6 +32,8 @@ type peer struct {
 	dead         bool // its port refused a connection, which overrides lastHeardAt
 	deadAt       Time // when dead was last set
 	refusedDials int  // since the stop request; see refusalsOfStoppedPeer
+	failedDials  int  // see mayBeLinking
+	relinkUntil  Time // its link has closed, and it counts as alive until then without an echo
 	wasAlive     bool // the liveness last reported in a Note
 	heartbeat    Heartbeat
 	heartbeatAt  Time
@@ -51,8 +53,9 @@ type peer struct {
 
 	unsupported ClusterVersion // the lowest version above that of its last hello; 0 = it has sent none
 
-	skew     skewWindow
-	conflict nameConflict
+	roundTrip roundTripMeter
+	skew      skewWindow
+	conflict  nameConflict
 }
 
 // nameConflict is a new process that claims the name of a connected peer. It is refused if the
@@ -72,6 +75,10 @@ func (m *peerMesh) findLink(id LinkID) *link {
 		}
 	}
 	return nil
+}
+
+func (m *peerMesh) hasLinkWithoutHello() bool {
+	return slices.ContainsFunc(m.links, func(l link) bool { return l.peer == Nobody })
 }
 
 func (m *peerMesh) handleLinkUp(in LinkUp) {
@@ -119,6 +126,9 @@ func (m *peerMesh) removeLink(id LinkID) {
 		}
 		if p.link == id {
 			worked := p.everHeard && p.lastHeardAt >= p.linkSince
+			if worked && m.isAlive(r) {
+				p.relinkUntil = p.lastHeardAt.Add(m.relinkTimeoutOf(p))
+			}
 			p.link = 0
 			p.receivedNonce = 0
 			p.responseDue = false
@@ -140,9 +150,22 @@ func (m *peerMesh) handleDialFailed(in DialFailed) {
 	if in.Rejected != "" {
 		m.recordRefusal(in.Peer, RefusedHandshake, "by the peer: "+RefusedHandshake.String()+": "+in.Rejected)
 	}
-	if p := &m.peers[in.Peer]; in.Refused && p.link == 0 {
+	p := &m.peers[in.Peer]
+	p.failedDials++
+	if in.Refused && p.link == 0 {
 		p.dead, p.deadAt = true, m.now
 	}
+}
+
+// failedDialsOfAbsentPeer is how many failed dials show that a peer cannot be reached. The first may
+// have begun before the peer started, or have lost a packet.
+const failedDialsOfAbsentPeer = 2
+
+// mayBeLinking reports whether a peer that is not alive may only be far away, with its link still
+// being set up. The caller limits how long it waits for that.
+func (m *peerMesh) mayBeLinking(r Rank) bool {
+	p := &m.peers[r]
+	return !m.isRefused(r) && (p.link != 0 || p.failedDials < failedDialsOfAbsentPeer)
 }
 
 // handleReceived decodes a message and handles it if it is a Hello, Refuse or Heartbeat. The
@@ -266,6 +289,7 @@ func (m *peerMesh) attachLink(r Rank, id LinkID, dialled bool, h *Hello) {
 	p.dialled = dialled
 	p.linkSince = m.now
 	p.closedDuplicate = false
+	p.roundTrip.restart()
 	if !m.hasAnsweredProbe(r) {
 		p.probeNonce = p.sentNonce + 1
 	}
@@ -285,7 +309,7 @@ func (m *peerMesh) replacePeer(l *link, h *Hello) {
 	if p.link != 0 {
 		m.closeLink(p.link, "another process took its name")
 	}
-	*p = peer{sentNonce: p.sentNonce, wasAlive: p.wasAlive, omitsSelf: p.omitsSelf} // its list may be unchanged
+	*p = peer{sentNonce: p.sentNonce, wasAlive: p.wasAlive, roundTrip: p.roundTrip, omitsSelf: p.omitsSelf} // its list may be unchanged
 	m.engine.resetPeer(h.Rank)
 	m.attachLink(h.Rank, id, dialled, h)
 }

@@ -1,6 +1,9 @@
 package replica
 
-import "math"
+import (
+	"math"
+	"time"
+)
 
 // Mesh is the peer mesh as the Raft engine uses it. The engine sets the node's role, and exchanges
 // its own messages as Envelopes.
@@ -96,6 +99,9 @@ func (m *Mesh) Link(r Rank) LinkID { return m.peers[r].link }
 // Alive reports whether a peer has responded within the failure-detection timeout.
 func (m *Mesh) Alive(r Rank) bool { return m.isAlive(r) }
 
+// RoundTrip returns the round trip to the farthest peer that may be running.
+func (m *Mesh) RoundTrip() time.Duration { return m.roundTrip() }
+
 // Supports reports whether a node is known to support cluster version v.
 func (m *Mesh) Supports(r Rank, v ClusterVersion) bool {
 	_, holdsOut := m.holdout(r, v)
@@ -127,7 +133,8 @@ func (m *Mesh) SetRole(to Role, why Why) {
 		return
 	}
 	m.damping.suspended = false
-	if a := m.announcedSwitchover; to == Active && a != nil && m.now.Sub(m.announcedAt) < m.cfg.FailureTimeout {
+	isRecent := m.now.Sub(m.announcedAt) < m.cfg.FailureTimeout+3*m.roundTrip() // to catch up, be elected and commit
+	if a := m.announcedSwitchover; to == Active && a != nil && isRecent {
 		why, m.announcedSwitchover = a.Why, nil
 		m.damping.inherit(m.now, a)
 	}

@@ -137,7 +137,7 @@ func (m *peerMesh) oldestUnlistedRefusal() (oldest int) {
 // lasting refusal, so old ones are ignored.
 func (m *peerMesh) isRefused(r Rank) bool {
 	p := &m.peers[r]
-	return p.refusalCode != 0 && m.now.Sub(p.refusedAt) < 2*m.cfg.FailureTimeout
+	return p.refusalCode != 0 && m.now.Sub(p.refusedAt) < m.linkSetupTimeout()
 }
 
 // isIneligible reports whether refusals forbid this node's promotion. This keeps misconfigured nodes
@@ -204,7 +204,7 @@ func (m *peerMesh) currentRefusals(include func(Refusal) bool) (all []string) {
 // currentUnlistedRefusals describes each unlisted node that is being refused and may serve apart.
 func (m *peerMesh) currentUnlistedRefusals() (all []string) {
 	for _, s := range m.unlistedRefusals {
-		if s.text != "" && m.mayServeApart(s.code) && m.now.Sub(s.lastSeenAt) < 2*m.cfg.FailureTimeout {
+		if s.text != "" && m.mayServeApart(s.code) && m.now.Sub(s.lastSeenAt) < m.linkSetupTimeout() {
 			all = append(all, s.text)
 		}
 	}

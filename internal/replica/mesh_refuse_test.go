@@ -52,7 +52,7 @@ func TestUnlistedStandbyIsPromotedOnceRefusalsEnd(t *testing.T) {
 		p.advance(500 * time.Millisecond)
 	}
 	p.expect("!BecomeActive")
-	p.advance(3 * time.Second)
+	p.advance(p.machine.linkSetupTimeout())
 	p.expect("BecomeActive")
 }
 
@@ -66,7 +66,7 @@ func TestUnlistedStandbyAsksForNoFailback(t *testing.T) {
 		p.advance(500 * time.Millisecond)
 	}
 	p.expect("To:standby", "!replica.Failback")
-	p.advance(3 * time.Second)
+	p.advance(p.machine.linkSetupTimeout())
 	p.expect("replica.Failback")
 }
 
@@ -89,4 +89,15 @@ func TestExpiredRefusalDoesNotReturnDuringASnapshot(t *testing.T) {
 	if got := p.machine.IneligibleReason(); got != "" {
 		t.Errorf("it is ineligible: %s", got)
 	}
+}
+
+// A distant peer renews its refusal only with each handshake, which takes seconds.
+func TestRefusalOutlastsADistantHandshake(t *testing.T) {
+	p, active := newStandbyHarness(t)
+	p.silent[active] = true
+	for range 3 {
+		p.refuseAsUnlisted(2)
+		p.advance(2500 * time.Millisecond)
+	}
+	p.expect("!BecomeActive")
 }

@@ -2,8 +2,8 @@ package replica
 
 import "time"
 
-// PeerClock reports how far a peer's wall clock is ahead of this node's, less the
-// time that a message takes. Peers that are refused are reported too.
+// PeerClock reports how far a peer's wall clock is ahead of this node's, give or take
+// the time that a message takes. Peers that are refused are reported too.
 type PeerClock struct {
 	Peer Rank
 	Skew time.Duration
@@ -30,7 +30,8 @@ func (m *peerMesh) sampleClock(r Rank, wall int64) {
 		return
 	}
 	if w.endsAt != 0 {
-		m.reportSkew(r, w.maxReading+elapsed)
+		oneWay := m.peers[r].roundTrip.estimate / 2
+		m.reportSkew(r, w.maxReading+elapsed+oneWay.Milliseconds())
 	}
 	*w = skewWindow{endsAt: m.now.Add(m.cfg.FailureTimeout), maxReading: wall - elapsed}
 }

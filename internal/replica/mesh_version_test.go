@@ -73,7 +73,7 @@ func TestOutdatedActiveNodeBlocksPromotion(t *testing.T) {
 	if got := p.machine.IneligibleReason(); !strings.Contains(got, "n0 is active and does not support cluster version 1, which this node needs") {
 		t.Errorf("the reason is %q", got)
 	}
-	p.advance(3 * time.Second)
+	p.advance(p.machine.linkSetupTimeout())
 	p.expect("BecomeActive")
 }
 

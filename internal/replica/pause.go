@@ -45,6 +45,7 @@ func (m *Machine) detectPause(hidden time.Duration) {
 	m.frozenAt = min(m.frozenAt.Add(gap), m.now) // time spent paused does not count toward maxFreeze
 	m.forEachPeer(func(r Rank, p *peer) {
 		p.refusedAt = min(p.refusedAt.Add(gap), m.now) // refusals do not expire during the pause
+		p.roundTrip.restart()
 		if p.link != 0 {
 			m.pause.awaitedPeers.add(r)
 			p.linkSince = m.now // the silence was this node's, so keep the link
@@ -75,7 +76,7 @@ func (m *Machine) checkPauseRecovery() {
 	if !w.recovering {
 		return
 	}
-	waiting, timedOut := false, m.now.Sub(w.detectedAt) >= m.cfg.FailureTimeout
+	waiting, timedOut := false, m.now.Sub(w.detectedAt) >= m.relinkTimeout()
 	reportedActive := Nobody
 	m.forEachPeer(func(r Rank, p *peer) {
 		answered := p.link != 0 && m.hasAnsweredProbe(r) && m.isAlive(r)
@@ -99,7 +100,7 @@ func (m *Machine) checkPauseRecovery() {
 	}
 	if reportedActive != Nobody && !w.mustStepDown {
 		if w.linkDeadline == 0 {
-			w.linkDeadline = m.now.Add(m.cfg.FailureTimeout)
+			w.linkDeadline = m.now.Add(m.relinkTimeout())
 		}
 		if m.now < w.linkDeadline {
 			return

@@ -167,8 +167,8 @@ func TestWaitForTheOfferOfADivergedPeer(t *testing.T) {
 		limit time.Duration
 	}{
 		"both have restarted":      {restarted, newer, time.Minute},
-		"only this node restarted": {restarted, standby, fetchTimeout},
-		"only that peer restarted": {joined, newer, fetchTimeout},
+		"only this node restarted": {restarted, standby, time.Second},
+		"only that peer restarted": {joined, newer, time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, id := c.start(t, c.peer)

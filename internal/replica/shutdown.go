@@ -1,7 +1,5 @@
 package replica
 
-import "slices"
-
 // refusalsOfStoppedPeer is how many refused dials after a stop request show that a peer is not
 // running. The first may have been in flight, but dials do not overlap, so the second began later.
 const refusalsOfStoppedPeer = 2
@@ -50,14 +48,14 @@ func (m *Machine) countRefusedDial(in DialFailed) {
 
 // mayDelayShutdown reports whether the node is stopping and has time left to wait for its peers.
 func (m *Machine) mayDelayShutdown() bool {
-	return m.stopping && m.now.Sub(m.stopRequestedAt) < shutdownWaitTimeout
+	return m.stopping && m.now.Sub(m.stopRequestedAt) < m.shutdownWaitTimeout()
 }
 
 // shouldWaitForStandby reports whether a stopping node should keep serving until a peer is in sync.
 // In a rolling restart the previous node may have only just returned, and exiting now would leave
 // it with a partial or empty state.
 func (m *Machine) shouldWaitForStandby() bool {
-	possible := slices.ContainsFunc(m.links, func(l link) bool { return l.peer == Nobody }) // a link without a Hello yet may be a standby
+	possible := m.hasLinkWithoutHello() // it may lead to a standby
 	m.forEachPeer(func(r Rank, _ *peer) { possible = possible || !m.isRuledOut(r) })
 	return possible && m.mayDelayShutdown()
 }
@@ -70,7 +68,7 @@ func (m *Machine) isRuledOut(r Rank) bool {
 	if p.link != 0 {
 		return m.hasAnsweredProbe(r) && (p.heartbeat.Stopping || p.heartbeat.Ineligible)
 	}
-	silent := !m.isAlive(r) && m.now.Sub(m.stopRequestedAt) >= m.cfg.FailureTimeout
+	silent := !m.isAlive(r) && m.now.Sub(m.stopRequestedAt) >= m.relinkTimeoutOf(p)
 	return silent || (p.dead && p.refusedDials >= refusalsOfStoppedPeer)
 }
 

@@ -65,7 +65,7 @@ func (m *Machine) checkSwitchover() {
 		m.failCandidate("something else froze the service")
 	case m.peers[h.target].link != h.link || !m.isAlive(h.target):
 		m.failCandidate("the link broke")
-	case m.now.Sub(h.startedAt) >= prepareTimeout:
+	case m.now.Sub(h.startedAt) >= m.prepareTimeout():
 		m.failCandidate("not in sync in time")
 	}
 }
@@ -84,7 +84,7 @@ func (m *Machine) tryNextCandidate() {
 		switch {
 		case !m.shouldWaitForStandby():
 			m.failSwitchover("no synced standby is left to try")
-		case m.now.Sub(h.startedAt) >= prepareTimeout+retryInterval:
+		case m.now.Sub(h.startedAt) >= m.prepareTimeout()+retryInterval:
 			h.tried = 0 // retry them all; they may have been slow only briefly
 		}
 		return
@@ -156,7 +156,7 @@ func (m *Machine) handlePrepared(r Rank, msg *Prepared) {
 		m.failCandidate("its state differs, or it follows nobody")
 		return
 	}
-	if m.now.Sub(h.startedAt) >= prepareTimeout {
+	if m.now.Sub(h.startedAt) >= m.prepareTimeout() {
 		m.failCandidate("not in sync in time")
 		return
 	}
@@ -212,7 +212,7 @@ func (m *Machine) checkPendingRedirect() {
 		return
 	}
 	to := m.activePeer()
-	if to == Nobody && len(m.cfg.Names) > 1 && m.now.Sub(m.redirect.frozenAt) < maxFreeze {
+	if to == Nobody && len(m.cfg.Names) > 1 && m.now.Sub(m.redirect.frozenAt) < m.maxFreeze() {
 		return
 	}
 	m.redirect = pendingRedirect{}
