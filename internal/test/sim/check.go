@@ -23,6 +23,8 @@ type checker struct {
 	// return, nothing may be lost however far the other nodes lag, and even with async replication.
 	repliesNeedCopy bool
 
+	forbidsSplitBrain bool // no link is cut, so two nodes must never serve at once
+
 	grants             map[locks.Token]*grantRecord
 	highestToken       map[int]locks.Token   // by rank: the highest token issued, across restarts
 	unmarkedCrashes    map[int]unmarkedCrash // by rank: the last such crash
@@ -267,6 +269,9 @@ func (c *checker) afterStep(p *process) {
 		c.markSingleCopy(p)
 	}
 	c.checkFreeze(p)
+	if c.forbidsSplitBrain {
+		c.checkOnlyOneServes(p)
+	}
 	for _, member := range c.world.nodes {
 		c.checkMember(p, member)
 	}
@@ -340,7 +345,7 @@ func (c *checker) checkFreeze(p *process) {
 		c.checkHigherTokenWins(p)
 	case !frozen:
 	case p.frozenAt == 0:
-		p.frozenAt, p.freezeLimit = c.world.now, 4500*time.Millisecond+c.world.cfg.FailureTimeout
+		p.frozenAt, p.freezeLimit = c.world.now, 2500*time.Millisecond+3*c.world.cfg.FailureTimeout+2*(c.world.relinkTime()+c.world.longestRoundTrip())
 		if p.node.Status().Reason == replica.WhyStart.String() { // it may wait for a diverged journal
 			p.freezeLimit = max(p.freezeLimit, c.world.cfg.RestartWait+c.world.cfg.FailureTimeout)
 		}

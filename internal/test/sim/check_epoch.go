@@ -17,7 +17,8 @@ func (c *checker) checkNewEpoch(p *process) {
 	c.checkReleasedStayReleased(p)
 	c.checkNoSplitBrainWithWitness(p)
 	c.checkNoSplitBrainWithLateWitness(p)
-	if !c.noLoss {
+	staysFrozen := p.machine.Frozen() && p.node.Status().Reason == replica.WhyOfferBroken.String() // to offer its state again
+	if !c.noLoss || staysFrozen {
 		return
 	}
 	for _, t := range c.sortedTokens() {
@@ -75,7 +76,7 @@ func (c *checker) checkHigherTokenWins(p *process) {
 // a third node reaches both. Nodes and paths must have been stable long enough for every node to
 // have heard from the others.
 func (c *checker) checkNoSplitBrainWithWitness(p *process) {
-	const steady = 3 * time.Second
+	steady := 3*time.Second + c.world.relinkTime()
 	if reason := p.node.Status().Reason; p.promotedEpoch != p.epoch || reason != replica.WhyFailover.String() && reason != replica.WhyStart.String() {
 		return // not a failover: it was already active, or replaced a node that was
 	}
@@ -96,7 +97,7 @@ func (c *checker) checkNoSplitBrainWithWitness(p *process) {
 // only just before p lost it, and whose messages are slow. p must ask its peers before promoting
 // itself.
 func (c *checker) checkNoSplitBrainWithLateWitness(p *process) {
-	const steady = 2 * time.Second
+	steady := 2*time.Second + c.world.relinkTime()
 	if p.promotedEpoch != p.epoch || p.node.Status().Reason != replica.WhyFailover.String() || !p.isStableFor(steady) {
 		return
 	}

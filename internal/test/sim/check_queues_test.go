@@ -10,7 +10,7 @@ import (
 
 // submitOnce sends a command on a new session, waits briefly, and returns the last reply.
 func (s *simulation) submitOnce(p *process, cmd locks.Command) locks.Reply {
-	sink := s.submit(p, cmd)
+	sink := s.world.submit(p, cmd)
 	s.world.run(200 * time.Millisecond)
 	return sink.last
 }

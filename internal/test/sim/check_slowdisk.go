@@ -55,5 +55,5 @@ func (s *simulation) servesQuicklyWithin(requests int) bool {
 // submitProbe asks p for a free key, with a short lease.
 func (s *simulation) submitProbe(p *process) *replySink {
 	s.lastRef++
-	return s.submit(p, locks.Command{Op: locks.OpAcquire, Key: fmt.Appendf(nil, "probe/%d", s.lastRef), Lease: time.Second})
+	return s.world.submit(p, locks.Command{Op: locks.OpAcquire, Key: fmt.Appendf(nil, "probe/%d", s.lastRef), Lease: time.Second})
 }

@@ -181,7 +181,7 @@ func (c *client) sendRequest(op locks.Op) {
 			x.sess.Submit([]locks.Command{cmd}, func() {})
 		})
 	})
-	c.sim.world.after(400*time.Millisecond, func() {
+	c.sim.world.after(400*time.Millisecond+2*c.sim.world.longestRoundTrip(), func() {
 		if c.awaitedRef == id {
 			c.targetRank = c.sim.rand.IntN(len(c.sim.world.nodes))
 			c.sendRequest(op)

@@ -21,6 +21,8 @@
 //  10. One slow disk does not stall a cluster of three or more nodes.
 //  11. If nothing may be lost: no resource of a pool has two holders or a falling token, none is granted
 //     while it is disabled or removed, and no acknowledged change of the list is lost or undone.
+//  12. At round trips of up to 400 ms, and behind narrow links with queues, a cluster forms and keeps
+//     serving. It switches over, upgrades and fails over, and two nodes never serve at once.
 //
 // A run is a function of its seed. A failing run is shrunk by omitting faults while it still fails,
 // and is then printed. Messages call the nodes n0, n1, … in order of priority, the clients c0, c1, …
@@ -29,5 +31,5 @@
 //
 // Raft mode runs in the same world (raft_*_test.go), with the real Raft library and disks that lose
 // unsynced writes. Its oracle sees only the replies to clients, and checks for overlapping holders,
-// lost grants, stale responses or reads, and falling tokens. Invariants 8, 9 and 11 apply too.
+// lost grants, stale responses or reads, and falling tokens. Invariants 8, 9, 11 and 12 apply too.
 package sim

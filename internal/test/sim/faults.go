@@ -29,6 +29,15 @@ var faultsByProfile = map[string]string{
 
 // injectRandomFault injects one of the profile's faults.
 func (s *simulation) injectRandomFault() {
+	if s.profile == "distant" {
+		events := plannedEvents
+		if s.world.cfg.Ack {
+			events = distantEvents
+		}
+		run := distantRun{s.world, s.rand, s.world.nodes}
+		run.play(events[s.rand.IntN(len(events))])
+		return
+	}
 	list := strings.Fields(faultsByProfile[s.profile])
 	s.injectFault(list[s.rand.IntN(len(list))])
 }

@@ -41,16 +41,16 @@ func (s *simulation) crashAheadOfSuccessor(active *process) {
 	for _, p := range others[:1+s.rand.IntN(len(others)-1)] {
 		s.narrowLinksOf(p)
 	}
-	s.submitBacklog(active, s.rand.IntN(60), 10*time.Second)
+	s.world.submitBacklog(active, s.rand.IntN(60), 10*time.Second)
 	s.world.run(time.Duration(s.rand.IntN(1500)) * time.Millisecond)
 	s.crashIfUp(active)
 }
 
 // submitBacklog has p grant long keys that nobody releases. Each is an event of over 150 bytes.
-func (s *simulation) submitBacklog(p *process, keys int, lease time.Duration) {
+func (w *world) submitBacklog(p *process, keys int, lease time.Duration) {
 	for i := range keys {
-		key := fmt.Appendf(nil, "%s/%d/%d", strings.Repeat("b", 120), s.world.now, i)
-		s.submit(p, locks.Command{Op: locks.OpAcquire, Key: key, Lease: lease})
+		key := fmt.Appendf(nil, "%s/%d/%d", strings.Repeat("b", 120), w.now, i)
+		w.submit(p, locks.Command{Op: locks.OpAcquire, Key: key, Lease: lease})
 	}
 }
 

@@ -31,6 +31,10 @@ type world struct {
 	bandwidth     map[[2]int]int                  // bytes of events and snapshots per second, on narrow paths
 	onSend        func(*process, replica.Message) // if set, sees every peer message
 
+	sites         [replica.MaxNodes]time.Duration // each node's place on a line, as a one-way latency; see distance.go
+	siteBandwidth int                             // bytes of bulk data per second between sites; 0 = unlimited
+	queueDelay    time.Duration                   // how long a full queue between sites delays a message
+
 	diskDelays [replica.MaxNodes]time.Duration // how long each node's fsync takes, if its disk is slow
 
 	keyUsages []keyUsage // how the clients use each key; nil in a scenario with its own clients
@@ -115,10 +119,20 @@ type peerConn struct {
 	established [2]bool
 	closed      bool
 	lastArrival [2]time.Duration // arrival time of the last message from each end
+	busyUntil   [2]time.Duration // when the bulk data from each end will have passed the queue
 	inFlight    [2][][]byte      // messages from each end that are not delivered yet
 }
 
+func (w *world) newConn(from, to *process) *peerConn {
+	w.lastLinkID++
+	return &peerConn{id: replica.LinkID(w.lastLinkID), world: w, ends: [2]*process{from, to}, bootIDs: [2]uint64{from.bootID, to.bootID}}
+}
+
 func (w *world) dial(from, to *process) {
+	if w.oneWay(from.rank, to.rank) > 0 {
+		w.dialDistant(from, to)
+		return
+	}
 	boot := from.bootID
 	up := func() bool { return from.isRunning(boot) }
 	if w.isCut(from.rank, to.rank) || w.isCut(to.rank, from.rank) || to.paused {
@@ -137,8 +151,7 @@ func (w *world) dial(from, to *process) {
 		})
 		return
 	}
-	w.lastLinkID++
-	l := &peerConn{id: replica.LinkID(w.lastLinkID), world: w, ends: [2]*process{from, to}, bootIDs: [2]uint64{boot, to.bootID}}
+	l := w.newConn(from, to)
 	there := w.latency() // the accepting end is established first
 	w.after(there, func() { l.establish(1) })
 	w.after(there+w.latency(), func() { l.establish(0) })
@@ -175,7 +188,7 @@ func (l *peerConn) send(end int, data []byte, transmitTime time.Duration) {
 	}
 	from, to := l.ends[end].rank, l.ends[1-end].rank
 	l.inFlight[end] = append(l.inFlight[end], data)
-	at := max(l.world.now+transmitTime+l.world.latency()+l.world.extraLatency[[2]int{from, to}], l.lastArrival[end])
+	at := max(l.world.now+transmitTime+l.oneWay()+l.world.latency()+l.world.extraLatency[[2]int{from, to}], l.lastArrival[end])
 	l.lastArrival[end] = at
 	l.world.after(at-l.world.now, func() { l.deliver(end) })
 }
@@ -194,7 +207,7 @@ func (l *peerConn) deliver(end int) {
 // resumeDelivery schedules the messages from one end that were held back.
 func (l *peerConn) resumeDelivery(end int) {
 	for range l.inFlight[end] {
-		l.world.after(l.world.latency(), func() { l.deliver(end) })
+		l.world.after(l.oneWay()+l.world.latency(), func() { l.deliver(end) })
 	}
 }
 
@@ -213,7 +226,7 @@ func (l *peerConn) close(by int) {
 		if l.world.isCut(l.ends[by].rank, n.rank) {
 			continue // this end notices only by a timeout
 		}
-		l.world.after(l.world.latency(), func() { l.notifyLinkDown(end) })
+		l.world.after(l.oneWay()+l.world.latency(), func() { l.notifyLinkDown(end) })
 	}
 }
 

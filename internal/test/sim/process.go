@@ -30,6 +30,7 @@ type process struct {
 	table         *locks.Table     // the node's table, for inspection
 	peerConns     []*peerConn
 	hadLink       [replica.MaxNodes]bool // since its start; only then does a refused connection prove a death
+	dialing       [replica.MaxNodes]bool // a dial to that distant node is in flight
 	pullScheduled map[replica.LinkID]bool
 	tokenMark     locks.Token // survives restarts
 	journalFile   journalFile // survives restarts
@@ -260,15 +261,21 @@ func (p *process) Push(a replica.Action) bool {
 // send puts a message on a connection. After a bulk message, the link pulls the next one.
 func (p *process) send(l *peerConn, end int, a replica.Send) {
 	data := replica.AppendMessage(nil, a.Msg)
+	var busy time.Duration
+	if a.Lane == replica.Bulk {
+		busy = l.transmitTime(end, len(data))
+	}
+	if l.hasQueue() {
+		l.sendThroughQueue(end, data, a.Lane)
+	} else {
+		l.send(end, data, busy)
+	}
 	if a.Lane != replica.Bulk {
-		l.send(end, data, 0)
 		return
 	}
 	if !l.closed && l.isEndRunning(1-end) {
 		p.world.checker.checkReplicatesTo(p, l.ends[1-end])
 	}
-	busy := l.transmitTime(end, len(data))
-	l.send(end, data, busy)
 	p.schedulePull(a.Link, busy)
 }
 
@@ -282,10 +289,15 @@ func (p *process) schedulePull(id replica.LinkID, busy time.Duration) {
 	}
 	p.pullScheduled[id] = true
 	p.world.after(busy+200*time.Microsecond, func() {
-		if p.isRunning(boot) {
-			p.pullScheduled[id] = false
-			p.deliverInput(replica.Pull{Link: id, Max: pullBytes})
+		if !p.isRunning(boot) {
+			return
 		}
+		p.pullScheduled[id] = false
+		if l, end := p.connByID(id); l != nil && l.unqueuedTime(end) > 0 {
+			p.schedulePull(id, l.unqueuedTime(end))
+			return
+		}
+		p.deliverInput(replica.Pull{Link: id, Max: pullBytes})
 	})
 }
 

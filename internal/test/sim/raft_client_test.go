@@ -112,7 +112,7 @@ func (cl *raftClient) sendAttempt(op locks.Op) {
 		x.pending[cmd.Ref] = c.oracle.latestEpoch
 		x.session.Submit([]locks.Command{cmd}, func() {})
 	})
-	c.after(200*time.Millisecond+c.randomDuration(600*time.Millisecond), func() {
+	c.after(200*time.Millisecond+2*c.longestRoundTrip()+c.randomDuration(600*time.Millisecond), func() {
 		if cl.awaitedRef == cmd.Ref {
 			cl.target = pickRandom(c.rand, c.listedNodes()...)
 			cl.sendAttempt(op)

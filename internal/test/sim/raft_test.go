@@ -74,13 +74,19 @@ func runRaftSimulation(seed uint64, verbose bool) (c *raftCluster) {
 	}()
 	c.keyUsages = raftKeyUsages[:]
 	c.mixReleases(c.rand)
+	if seed%11 == distantProfileRemainder || seed%11 == distantFaultsRemainder {
+		c.drawDistances(c.rand, c.size)
+	}
+	if seed%11 == distantProfileRemainder {
+		c.raftConfig.BatchBytes = 0 // the default, because small batches limit the bytes per round trip
+	}
 	c.startAll()
 	c.startClients()
 	c.startLab(seed, true, func() bool { return c.faultsEnded })
-	c.run(pickRandom(c.rand, c.randomDuration(time.Second), 2*time.Second, 2*time.Second)) // some faults hit the bootstrap
-	for range 3 + c.rand.IntN(10) {
-		c.injectFault()
-		c.run(c.randomDuration(pickRandom(c.rand, 30*time.Millisecond, time.Second, 3*time.Second)))
+	if seed%11 == distantProfileRemainder {
+		c.playDistantEvents()
+	} else {
+		c.injectFaults()
 	}
 	c.log("fault injection ends")
 	c.faultsEnded = true
@@ -88,6 +94,22 @@ func runRaftSimulation(seed uint64, verbose bool) (c *raftCluster) {
 	c.lab.checkFinalList()
 	c.checkHistories()
 	return c
+}
+
+func (c *raftCluster) playDistantEvents() {
+	run := distantRun{c.world, c.rand, c.listedNodes()}
+	for range 2 {
+		run.play(pickRandom(c.rand, distantEvents...))
+	}
+}
+
+func (c *raftCluster) injectFaults() {
+	formed := 2*time.Second + 3*c.relinkTime()
+	c.run(pickRandom(c.rand, c.randomDuration(formed/2), formed, formed)) // some faults hit the bootstrap
+	for range 3 + c.rand.IntN(10) {
+		c.injectFault()
+		c.run(c.randomDuration(pickRandom(c.rand, 30*time.Millisecond, time.Second, 3*time.Second)))
+	}
 }
 
 // startClients starts the workload that the oracle checks.

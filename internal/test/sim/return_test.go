@@ -59,7 +59,7 @@ func TestOnlyAnAnsweredGrantCountsAsSuperseded(t *testing.T) {
 					request = locks.Command{Op: locks.OpRelease, Key: deploy.Key, Token: s.submitOnce(n0, deploy).Token}
 				}
 				s.isolateFirstNode()
-				s.submit(n0, request)
+				s.world.submit(n0, request)
 				s.world.run(c.isolated)
 				n0.crash()
 				s.world.run(4 * time.Second)
@@ -115,7 +115,7 @@ func TestNodeThatHoldsRequestsBackIsNotReady(t *testing.T) {
 	onThreeNodes(t, func(s *simulation, n0, n1 *process) {
 		s.isolateFirstNode()
 		s.world.run(5 * time.Second)
-		s.submitBacklog(n1, 240, time.Hour)
+		s.world.submitBacklog(n1, 240, time.Hour)
 		s.world.run(time.Second)
 		s.world.setBandwidth(n0, 3*pullBytes)
 		s.world.healAll()

@@ -26,6 +26,13 @@ type simulation struct {
 	clients       []*client
 }
 
+// The remainder of the seed selects the runs with distant nodes. Some have the profile "distant", which
+// is a distantRun. The others have the faults of any profile that may lose results.
+const (
+	distantProfileRemainder = 2
+	distantFaultsRemainder  = 7
+)
+
 // profiles names the fault mixes. The seed selects one; repeated entries are more likely.
 var profiles = []string{"any", "any", "any", "graceful", "partitions", "partitions", "ackcrash", "handoffcrash", "pauses", "restartall", "versions"}
 
@@ -38,11 +45,17 @@ func newSimulation(seed uint64) *simulation {
 	if profile, ok := slowProfiles[seed%11]; ok {
 		s.profile = profile
 	}
+	if seed%11 == distantProfileRemainder {
+		s.profile = "distant"
+	}
 	n := []int{2, 3, 3, 3, 3, 5, 5, 8}[r.IntN(8)]
 	if s.profile == "ackcrash" || s.profile == "narrow" {
 		n = max(n, 3)
 	}
 	s.faultCount = 2 + r.IntN(8)
+	if s.profile == "distant" { // its events take longer
+		s.faultCount = 1 + s.faultCount/4
+	}
 	cfg := replica.DefaultConfig()
 	cfg.LogBytes = []int{1 << 10, 1 << 12, 1 << 16}[r.IntN(3)]
 	cfg.FailbackDelay = time.Duration(r.IntN(1000)) * time.Millisecond
@@ -69,7 +82,7 @@ func newSimulation(seed uint64) *simulation {
 	s.world.latency = func() time.Duration { return time.Duration(100+r.IntN(longest*1000)) * time.Microsecond }
 	s.checker = newChecker(s.world)
 	s.world.mode = s.checker
-	s.checker.noLoss = s.profile == "graceful" || s.profile == "ackcrash" || s.profile == "power" || s.hasSlowNodes()
+	s.checker.noLoss = s.profile == "graceful" || s.profile == "ackcrash" || s.profile == "power" || s.profile == "distant" || s.hasSlowNodes()
 	s.checker.repliesNeedCopy = s.hasSlowNodes()
 	for i := range s.world.clockSkews {
 		if s.world.largeSkews && r.IntN(4) == 0 {
@@ -92,6 +105,10 @@ func (s *simulation) enableTrace() {
 // run runs the simulation and returns the first violation, or "".
 func (s *simulation) run() string {
 	s.world.mixReleases(s.rand)
+	s.checker.forbidsSplitBrain = s.profile == "distant"
+	if s.profile == "distant" || (s.seed%11 == distantFaultsRemainder && !s.checker.noLoss) {
+		s.world.drawDistances(rand.New(rand.NewPCG(s.seed, 12)), len(s.world.nodes))
+	}
 	for _, p := range s.world.nodes {
 		if s.checker.noLoss || s.rand.IntN(4) > 0 {
 			p.start()
@@ -102,7 +119,7 @@ func (s *simulation) run() string {
 		s.clients[i].scheduleNextRound()
 	}
 	s.world.startLab(s.seed, s.checker.noLoss, func() bool { return s.faultsEnded })
-	s.world.run(2500 * time.Millisecond)
+	s.world.run(2500*time.Millisecond + s.world.relinkTime())
 	for i := 0; i < s.faultCount && s.checker.violation == ""; i++ {
 		// Each fault has its own random source, so that omitting one changes the others as little
 		// as possible.

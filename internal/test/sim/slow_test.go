@@ -131,7 +131,7 @@ func (r *slowScript) play(step string) bool {
 		for range 240 {
 			r.granted = append(r.granted, "backlog")
 		}
-		r.submitBacklog(active[0], 240, time.Hour)
+		r.world.submitBacklog(active[0], 240, time.Hour)
 	case "kill":
 		r.forEach(arg, (*process).crash)
 	case "full":

@@ -12,9 +12,9 @@ func (x *replySink) Push(r *locks.Reply) {
 }
 
 // submit sends p a command on a connection of its own.
-func (s *simulation) submit(p *process, cmd locks.Command) *replySink {
+func (w *world) submit(p *process, cmd locks.Command) *replySink {
 	sink := new(replySink)
-	s.checker.recordAcquire(p, cmd)
+	w.checker.recordAcquire(p, cmd)
 	p.runRequest(func() { p.node.Open(locks.Origin{}, sink).Submit([]locks.Command{cmd}, func() {}) })
 	return sink
 }
