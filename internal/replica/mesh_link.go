@@ -44,6 +44,7 @@ type peer struct {
 	receivedNonce uint64 // the highest nonce received on this link
 	probeNonce    uint64 // nonce of the last heartbeat that asked for a response
 	responseDue   bool   // it has asked for a heartbeat
+	askDue        bool   // the next heartbeat asks for a response
 
 	refusedAt   Time // when either side last refused a link
 	refusalCode Refusal
