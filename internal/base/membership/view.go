@@ -13,6 +13,8 @@ type View struct {
 	Nodes             []Peer          `json:"nodes"`           // in rank order
 	Raft              *Raft           `json:"raft,omitempty"`  // nil in priority mode
 	Version           *ClusterVersion `json:"cluster_version"` // nil from a release without cluster versions
+
+	RoundTrip float64 `json:"round_trip,omitempty"` // seconds, to the most distant peer
 }
 
 // Peer is one node in a View.
