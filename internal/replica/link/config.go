@@ -35,8 +35,8 @@ type Config struct {
 	// used.
 	TLS func() *tls.Config
 
-	// Timeout limits a handshake and each write. It must be positive, and should be the cluster's
-	// failure-detection timeout.
+	// Timeout limits connecting, each step of a handshake and each write. It must be positive, and
+	// should be the cluster's failure-detection timeout.
 	Timeout time.Duration
 
 	// Pace is the minimum time between bulk messages on a link, unless there is a backlog or the

@@ -40,6 +40,7 @@ type conn struct {
 	verified atomic.Bool // the peer's listed address leads to the process at the other end
 
 	outbox     outbox
+	flow       *flowControl
 	removed    atomic.Bool   // the owner has closed the link or been sent LinkDown
 	writerDone chan struct{} // closed when writeLoop returns
 
@@ -62,6 +63,7 @@ func (c *conn) run() {
 	err := c.readLoop()
 	c.raw.Close()
 	c.reportDown()
+	c.storeRoundTrip(c.flow.shortestRoundTrip()) // without the delays of a failing link
 	c.outbox.fail(translateCloseError(err))
 	c.ws.CloseNow()
 	<-c.writerDone
@@ -145,7 +147,28 @@ func (c *conn) handleFragment(fragment []byte) error {
 	}
 	return into.feed(fragment[1:], func(msg []byte) {
 		if !c.removed.Load() {
+			c.readEcho(msg)
 			c.owner.Step(replica.Received{Link: c.id, Data: msg})
 		}
 	})
+}
+
+// readEcho passes the echo in a heartbeat to the flow control, and ignores any other message.
+func (c *conn) readEcho(encoded []byte) {
+	if len(encoded) == 0 || replica.Kind(encoded[0]) != replica.KindHeartbeat {
+		return
+	}
+	msg, err := replica.DecodeMessage(encoded)
+	if err != nil {
+		return // the owner refuses the link
+	}
+	c.storeRoundTrip(c.flow.handleEcho(msg.(*replica.Heartbeat).Echo, time.Now()))
+	c.outbox.wakeWriter()
+}
+
+// storeRoundTrip sets the peer's round trip, unless the argument is 0.
+func (c *conn) storeRoundTrip(roundTrip time.Duration) {
+	if d := c.transport.dialerFor(c.peerRank); d != nil && roundTrip > 0 {
+		d.roundTrip.Store(int64(roundTrip))
+	}
 }

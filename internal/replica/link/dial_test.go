@@ -93,7 +93,7 @@ func TestDialTimeoutIsNotARefusal(t *testing.T) {
 		net := newMemNetwork()
 		net.blackholed[nodeAddr(1)] = true
 		x := net.startNode(t, 0, 2)
-		time.Sleep(300*time.Millisecond - time.Nanosecond)
+		time.Sleep(x.cfg.Timeout - time.Nanosecond)
 		synctest.Wait()
 		x.owner.expect(t)
 		time.Sleep(time.Nanosecond)
@@ -314,7 +314,7 @@ func TestDialWithoutNameServer(t *testing.T) {
 		{"one that was, and is not known now", func(context.Context, string) ([]netip.Addr, error) { return nil, errors.New("no such host") }, true},
 	} {
 		n.lookup = c.lookup
-		ctx, cancel := context.WithTimeout(t.Context(), dialTimeout)
+		ctx, cancel := context.WithTimeout(t.Context(), connectRetry)
 		nc, err := n.dial(ctx, addr)
 		if cancel(); (err == nil) != c.ok {
 			t.Errorf("%s: %v", c.what, err)
@@ -326,7 +326,7 @@ func TestDialWithoutNameServer(t *testing.T) {
 }
 
 // If the first of two DNS servers is down, a lookup takes five seconds, far longer than
-// dialTimeout. Peers are still resolved, also after their address changes.
+// a dial. Peers are still resolved, also after their address changes.
 func TestDialWithSlowNameServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newResolver()
@@ -339,7 +339,7 @@ func TestDialWithSlowNameServer(t *testing.T) {
 				return []netip.Addr{netip.MustParseAddr(now)}, nil
 			}
 			for begin := time.Now(); ; time.Sleep(maxRedial) {
-				ctx, cancel := context.WithTimeout(t.Context(), dialTimeout)
+				ctx, cancel := context.WithTimeout(t.Context(), connectRetry)
 				ips, err := n.resolve(ctx, "n1.test")
 				in := ctx.Err() == nil
 				if cancel(); err == nil && in && ips[0].String() == now {

@@ -1,5 +1,6 @@
 // Package link carries the messages of package replica between the nodes of a cluster, over one
-// WebSocket per pair of nodes. It authenticates peers but does not interpret their messages.
+// WebSocket per pair of nodes. It authenticates peers. Of their messages it reads only the nonces
+// and echoes of heartbeats.
 //
 // # Connections
 //
@@ -67,6 +68,21 @@
 // bulk fragment, so a heartbeat waits for at most one fragment and the kernel's send buffer.
 // TCP_NOTSENT_LOWAT keeps the latter small on systems that support it.
 //
+// # Flow control
+//
+// TCP alone would fill the queue of a router or a proxy, in which heartbeats then wait for seconds. So
+// a window limits the bulk data in flight. The echo of a heartbeat shows that all bytes before it have
+// arrived. That needs nothing from the kernel, holds across proxies, and works with every version.
+// While data flows, the link asks its owner for a few more heartbeats per window (replica.Probe).
+//
+// The target for a heartbeat's round trip is that of the empty path, plus a quarter of Config.Timeout.
+// If a heartbeat was sent with F bytes in flight and its echo took the time R, the window becomes
+// F × target / R. That is what the path delivers within the target, so a fast, long link stays full.
+// An idle link returns to minWindowBytes.
+//
+// A transfer on another connection gets a second window from the same heartbeats: see
+// Transport.Throttle.
+//
 // # Limits
 //
 //   - Unsent control data is limited to maxQueuedControlBytes. Beyond that the link is closed,
@@ -74,7 +90,7 @@
 //   - Unsent bulk data is limited to the result of one pull, because the next pull waits until it
 //     is written. A slow peer only falls behind in the owner's log, and the owner ends its stream
 //     when its events are evicted.
-//   - A write or handshake that takes longer than Config.Timeout closes the connection.
+//   - A write or a step of the handshake that takes longer than Config.Timeout closes the connection.
 //   - Each peer name may have maxLinksPerPeer links, beyond which the newest is refused, and
 //     maxPendingHandshakes handshakes, beyond which the oldest is evicted.
 //   - A message is limited to maxControlBytes or maxBulkBytes, and a fragment to maxFragmentBytes.

@@ -36,7 +36,7 @@ func wrongNodeMessage(actual, intended, dialler string) string {
 func (t *Transport) newConn(ws *websocket.Conn, buffered *bufferedConn, raw net.Conn, name string, rank replica.Rank, dialled bool) *conn {
 	return &conn{
 		transport: t, peerName: name, peerRank: rank, dialled: dialled, ws: ws, buffered: buffered, raw: raw, timeout: t.cfg.Timeout, openedAt: time.Now(),
-		outbox: newOutbox(), writerDone: make(chan struct{}),
+		outbox: newOutbox(), flow: newFlowControl(t.cfg.Timeout), writerDone: make(chan struct{}),
 		controlAssembler: assembler{maxMessageBytes: maxControlBytes}, bulkAssembler: assembler{maxMessageBytes: maxBulkBytes},
 	}
 }

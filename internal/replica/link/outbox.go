@@ -29,6 +29,7 @@ type outbox struct {
 	mu             sync.Mutex // guards what follows
 	control        laneBuffer
 	bulk           laneBuffer
+	nonce          uint64    // of the last heartbeat in control.filling; 0 if it has none
 	noBulkPending  bool      // Send.Drained of the last bulk message
 	pauseAfterBulk bool      // Send.Throttle of the last bulk message
 	allAcked       bool      // the peer has acknowledged all bulk data sent so far
@@ -76,6 +77,9 @@ func (o *outbox) enqueue(a replica.Send) {
 		limit = maxBulkBytes
 		o.noBulkPending = a.Drained
 		o.pauseAfterBulk = a.Throttle
+	}
+	if h, ok := a.Msg.(*replica.Heartbeat); ok {
+		o.nonce = h.Nonce
 	}
 	if len(l.filling) == 0 {
 		l.filling = append(l.filling, 0)
@@ -164,6 +168,7 @@ func (o *outbox) cause() error {
 type writerTask struct {
 	failed         bool
 	control        []byte // valid until the next call of nextTask
+	nonce          uint64 // with control: of its last heartbeat, or 0
 	bulk           []byte // valid until the next call of nextTask with wantBulk
 	noBulkPending  bool   // with bulk: no more data is pending
 	pauseAfterBulk bool   // with bulk: pause before the next pull
@@ -183,6 +188,7 @@ func (o *outbox) nextTask(wantBulk, due bool) (w writerTask) {
 	}
 	w.deadline = o.closeDeadline
 	w.control = o.control.take()
+	w.nonce, o.nonce = o.nonce, 0
 	if w.control != nil || !wantBulk || (!due && !o.allAcked) {
 		return w
 	}

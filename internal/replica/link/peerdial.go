@@ -16,8 +16,11 @@ const (
 	// linkHeader carries the first half of a link's tag in a request, and the second in the response.
 	linkHeader = "Holdfast-Link"
 
-	slowLookup        = 250 * time.Millisecond // after which DialPeer tries the linked process's address
-	linkedDialTimeout = time.Second            // for finding that address and connecting to it
+	slowLookup = 250 * time.Millisecond // after which DialPeer tries the linked process's address
+
+	// These two limit finding that address and connecting to it. Asking an address takes three round trips.
+	linkedDialTimeout    = time.Second
+	linkedDialRoundTrips = 8
 )
 
 // DialPeer connects to host:port of a peer, for requests outside the link. While the name's lookup
@@ -46,7 +49,7 @@ func (t *Transport) DialPeer(ctx context.Context, _, addr string) (net.Conn, err
 	if i := slices.IndexFunc(ips, t.IsLinkedFrom); i > 0 { // the first may be of a family that is not routed
 		ips = slices.Concat(ips[i:], ips[:i])
 	}
-	return dialAny(ctx, ips, port)
+	return t.resolver.connect.first(ctx, ips, port)
 }
 
 // dialLinked connects to the peer that is listed at addr, without a lookup. It needs a link to that peer.
@@ -58,13 +61,13 @@ func (t *Transport) dialLinked(ctx context.Context, addr, port string) (net.Conn
 	if c == nil {
 		return nil, errors.New("no link")
 	}
-	ctx, cancel := context.WithTimeout(ctx, linkedDialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, linkedDialTimeout+linkedDialRoundTrips*t.RoundTrip())
 	defer cancel()
 	ip, err := t.dialerFor(c.peerRank).locate(ctx, c, port)
 	if err != nil {
 		return nil, err
 	}
-	return dialAny(ctx, []netip.Addr{ip}, port)
+	return t.resolver.connect.first(ctx, []netip.Addr{ip}, port)
 }
 
 // locate returns the IP address at which the process at the other end of c listens. An accepted link

@@ -6,18 +6,16 @@ import (
 	"net"
 	"net/netip"
 	"sync"
-	"syscall"
 	"time"
-
-	"holdfast/internal/base/errno"
 )
 
 // resolver dials peers by host name. It resolves the name for every dial, and falls back to the
 // last known addresses if that fails. A node that restarts while DNS is down cannot find its peers,
-// so they must find it, or it would form its own cluster. If DNS is slower than the dial timeout, a
+// so they must find it, or it would form its own cluster. If DNS is slow, a
 // background lookup caches the addresses for a later dial.
 type resolver struct {
-	lookup func(ctx context.Context, host string) ([]netip.Addr, error)
+	lookup  func(ctx context.Context, host string) ([]netip.Addr, error)
+	connect dialFunc
 
 	ctx     context.Context // for background lookups
 	cancel  context.CancelFunc
@@ -32,8 +30,12 @@ type resolver struct {
 // seconds per search domain.
 const lookupTimeout = 30 * time.Second
 
+// cachedLookupWait is how long a dial waits for DNS although it has addresses. A failover after a crash
+// takes that much longer while DNS is down.
+const cachedLookupWait = 150 * time.Millisecond
+
 func newResolver() *resolver {
-	n := &resolver{lookup: lookupHost, cachedAddrs: map[string][]netip.Addr{}, inFlight: map[string]bool{}}
+	n := &resolver{lookup: lookupHost, connect: new(net.Dialer).DialContext, cachedAddrs: map[string][]netip.Addr{}, inFlight: map[string]bool{}}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	return n
 }
@@ -56,34 +58,18 @@ func (r *resolver) dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return dialAny(ctx, ips, port)
+	return r.connect.first(ctx, ips, port)
 }
 
-// dialAny connects to one of a host's addresses, dividing the time among them. It returns ECONNREFUSED
-// only if all of them refuse, because an address of the wrong family says nothing about the
-// process.
-func dialAny(ctx context.Context, ips []netip.Addr, port string) (net.Conn, error) {
-	var failed error
-	for i, ip := range ips {
-		nc, err := dialWithTimeShare(ctx, net.JoinHostPort(ip.String(), port), len(ips)-i)
-		if err == nil {
-			return nc, nil
-		}
-		if failed == nil || errno.Is(failed, syscall.ECONNREFUSED) {
-			failed = err
-		}
-	}
-	return nil, failed
-}
-
-// resolve returns a host's addresses. If some are cached, the lookup gets only half of the time,
-// leaving the rest to dial them.
+// resolve returns a host's addresses. If some are cached, the lookup gets only cachedLookupWait.
 func (r *resolver) resolve(ctx context.Context, host string) ([]netip.Addr, error) {
 	cached := r.cached(host)
 	if cached == nil {
 		return r.refresh(ctx, host)
 	}
-	ctx, cancel := withTimeShare(ctx, 2)
+	ctx, cancel := withTimeShare(ctx, 2) // leaves time to dial them
+	defer cancel()
+	ctx, cancel = context.WithTimeout(ctx, cachedLookupWait)
 	defer cancel()
 	if ips, err := r.refresh(ctx, host); err == nil {
 		return ips, nil
@@ -147,14 +133,6 @@ func lookupHost(ctx context.Context, host string) ([]netip.Addr, error) {
 		err = fmt.Errorf("%s has no address", host)
 	}
 	return ips, err
-}
-
-// dialWithTimeShare connects within 1/shares of the time remaining in ctx.
-func dialWithTimeShare(ctx context.Context, addr string, shares int) (net.Conn, error) {
-	ctx, cancel := withTimeShare(ctx, shares)
-	defer cancel()
-	var d net.Dialer
-	return d.DialContext(ctx, "tcp", addr)
 }
 
 // withTimeShare returns a context that expires after 1/shares of the time remaining in ctx.

@@ -12,9 +12,10 @@ const (
 	// secretsPollInterval is how often the links are compared with Config.Secrets.
 	secretsPollInterval = 250 * time.Millisecond
 
-	// retiredLinkGrace, plus Config.Timeout for one handshake, is how long the dialer has to replace a
-	// retired link before it is reported to the owner.
-	retiredLinkGrace = 2 * time.Second
+	// retiredLinkGrace, plus Config.Timeout and the round trips of one handshake, is how long the dialer
+	// has to replace a retired link before it is reported to the owner.
+	retiredLinkGrace    = 2 * time.Second
+	handshakeRoundTrips = 6
 )
 
 // watchSecrets reports retired links that were not replaced in time to the owner. Polling also
@@ -44,7 +45,7 @@ func (t *Transport) markRetired(accepted []string, now time.Time) (overdue []rep
 		case c.retiredAt.IsZero():
 			c.retiredAt = now
 			trySignal(d.linkLost)
-		case now.Sub(c.retiredAt) >= retiredLinkGrace+t.cfg.Timeout:
+		case now.Sub(c.retiredAt) >= retiredLinkGrace+t.cfg.Timeout+handshakeRoundTrips*t.RoundTrip():
 			overdue = append(overdue, replica.RetiredLink{Link: c.id, Rejected: d.rejected.Load()})
 		}
 	}

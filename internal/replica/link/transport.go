@@ -27,8 +27,8 @@ const (
 
 // Owner receives the transport's inputs. It is the node that runs the replica machine.
 type Owner interface {
-	// Step handles a replica.LinkUp, LinkDown, DialFailed, RetiredLinks, Received or Pull, and
-	// executes the resulting actions before it returns. It may call Push. Step is called
+	// Step handles a replica.LinkUp, LinkDown, DialFailed, RetiredLinks, Received, Probe or Pull,
+	// and executes the resulting actions before it returns. It may call Push. Step is called
 	// concurrently, but for each link LinkUp comes first and messages arrive in order. Only calls
 	// already in flight can follow a LinkDown or CloseLink. An input's byte slices are valid until
 	// Step returns.
@@ -195,6 +195,17 @@ func (t *Transport) isLinked(r replica.Rank) bool {
 // IsLinkedFrom reports whether the other end of some link has the IP address a.
 func (t *Transport) IsLinkedFrom(a netip.Addr) bool {
 	return t.findLink(func(c *conn) bool { return c.remoteIP() == a }) != nil
+}
+
+// RoundTrip returns the round trip to the most distant peer, including any queue on the way. A peer
+// without a link counts with the shortest one of its last link. It takes no lock.
+func (t *Transport) RoundTrip() (longest time.Duration) {
+	for _, d := range t.dialers {
+		if d != nil {
+			longest = max(longest, time.Duration(d.roundTrip.Load()))
+		}
+	}
+	return longest
 }
 
 // findLink returns the newest link that matches, or nil. It calls match with t.mu held.

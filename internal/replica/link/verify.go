@@ -56,9 +56,9 @@ func (d *dialer) reportWrongAddress(c *conn, err error) {
 
 // checkAddress connects to the listed address. Only the dialer of c can prove that it has the link.
 func (d *dialer) checkAddress(ctx context.Context, c *conn, needsProof bool) error {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout+d.transport.cfg.Timeout)
+	dialCtx, cancel := context.WithTimeout(ctx, d.transport.cfg.Timeout)
 	defer cancel()
-	nc, err := d.transport.cfg.Dial(ctx, d.addr.hostPort)
+	nc, err := d.transport.cfg.Dial(dialCtx, d.addr.hostPort)
 	if err != nil {
 		return err
 	}
@@ -66,6 +66,8 @@ func (d *dialer) checkAddress(ctx context.Context, c *conn, needsProof bool) err
 	if !needsProof {
 		return nil
 	}
+	ctx, cancel = context.WithTimeout(ctx, 2*d.transport.cfg.Timeout) // for TLS and the request
+	defer cancel()
 	return d.askForLink(ctx, nc, c.tag)
 }
 

@@ -34,25 +34,21 @@ func (c *conn) writeLoop() {
 	var bulk []byte // unsent bulk data, after one reserved byte; see laneBuffer
 	var pace pacer
 	for {
+		if c.flow.takeProbe() && !c.removed.Load() {
+			c.owner.Step(replica.Probe{Link: c.id})
+		}
 		w := c.outbox.nextTask(len(bulk) <= 1, pace.isDue())
+		if w.bulk != nil {
+			bulk = w.bulk
+			pace.scheduleAfter(&w, c.transport.cfg.Pace)
+		}
 		var err error
 		switch {
 		case w.failed:
 			return
 		case w.control != nil:
-			err = c.writeControl(w.control, w.deadline)
-		case w.bulk != nil || len(bulk) > 1:
-			if w.bulk != nil {
-				bulk = w.bulk
-				switch {
-				case w.pauseAfterBulk:
-					pace.delayNext(snapshotPace)
-				case w.noBulkPending:
-					pace.delayNext(c.transport.cfg.Pace)
-				default:
-					pace.notBefore = time.Time{}
-				}
-			}
+			err = c.writeControl(&w)
+		case len(bulk) > 1 && c.admitFragment(bulk, w.deadline):
 			bulk, err = c.writeFragment(bulkFragment, bulk, w.deadline)
 		case w.closing:
 			c.closeGracefully(w.closeReason, w.deadline)
@@ -77,6 +73,18 @@ func (c *conn) writeLoop() {
 type pacer struct {
 	notBefore time.Time // earliest time for the next message; zero means now
 	timer     *time.Timer
+}
+
+// scheduleAfter sets the time of the message that follows the bulk data of w.
+func (p *pacer) scheduleAfter(w *writerTask, pace time.Duration) {
+	switch {
+	case w.pauseAfterBulk:
+		p.delayNext(snapshotPace)
+	case w.noBulkPending:
+		p.delayNext(pace)
+	default:
+		p.notBefore = time.Time{}
+	}
 }
 
 // delayNext holds back the next message for the given time.
@@ -116,9 +124,18 @@ func (p *pacer) wait(wake <-chan struct{}) {
 	}
 }
 
-func (c *conn) writeControl(control []byte, deadline time.Time) (err error) {
-	for len(control) > 1 && err == nil {
-		control, err = c.writeFragment(controlFragment, control, deadline)
+// admitFragment reports whether the next fragment of bulk may be written. A link with a deadline is
+// closing: it gets no more echoes, and has no heartbeats to delay.
+func (c *conn) admitFragment(bulk []byte, deadline time.Time) bool {
+	return !deadline.IsZero() || c.flow.admit(bulkTraffic, min(len(bulk)-1, sentFragmentBytes)) == nil
+}
+
+func (c *conn) writeControl(w *writerTask) (err error) {
+	if w.nonce != 0 {
+		c.flow.markHeartbeat(w.nonce, time.Now())
+	}
+	for control := w.control; len(control) > 1 && err == nil; {
+		control, err = c.writeFragment(controlFragment, control, w.deadline)
 	}
 	return err
 }

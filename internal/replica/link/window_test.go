@@ -1,0 +1,120 @@
+package link
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/internal/replica"
+)
+
+const (
+	ms   = time.Millisecond
+	mbit = 1e6
+)
+
+// transferTime returns how long n bytes take at a rate.
+func transferTime(n int, bitRate float64) time.Duration {
+	return time.Duration(float64(n) * 8 / bitRate * float64(time.Second))
+}
+
+// A backlog keeps the path busy, but its queue short.
+func TestBacklogDoesNotFillTheQueue(t *testing.T) {
+	for name, tt := range map[string]struct {
+		roundTrip       time.Duration
+		bitRate         float64
+		bytes           int
+		maxWait, rampUp time.Duration
+	}{
+		"slow":           {20 * ms, 3 * mbit, 4 << 20, 300 * ms, 200 * ms},
+		"very slow":      {20 * ms, mbit / 2, 1 << 20, 700 * ms, 200 * ms},
+		"slow and long":  {400 * ms, 3 * mbit, 4 << 20, 300 * ms, 2000 * ms},
+		"fast and long":  {100 * ms, 200 * mbit, 16 << 20, 300 * ms, 800 * ms},
+		"fast and close": {0, 10_000 * mbit, 16 << 20, 300 * ms, 10 * ms},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newLinkedPair(t, tt.roundTrip, tt.bitRate)
+			took, limit := p.send(tt.bytes), transferTime(tt.bytes, tt.bitRate)+tt.rampUp
+			if wait := p.takeLongestWait(); wait > tt.maxWait || took > limit {
+				t.Errorf("%s: took %v, of at most %v; data waited up to %v", name, took, limit, wait)
+			}
+		})
+	}
+}
+
+// The window that suited a fast path does not outlast an idle period, and the shortest round trip does
+// not outlast a change of the route.
+func TestWindowFollowsAChangedPath(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newLinkedPair(t, 2*ms, 1000*mbit)
+		p.send(8 << 20)
+		time.Sleep(time.Second)
+		p.change(2*ms, 3*mbit)
+		p.send(2 << 20)
+		if wait := p.takeLongestWait(); wait > 300*ms {
+			t.Errorf("on a slower path, data waited up to %v", wait)
+		}
+		p.change(400*ms, 100*mbit)
+		if took := p.send(8 << 20); took > 7*time.Second {
+			t.Errorf("on a longer path, the transfer took %v", took)
+		}
+	})
+}
+
+func TestRoundTripIsMeasured(t *testing.T) {
+	for _, want := range []time.Duration{0, 400 * ms} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newLinkedPair(t, want, 10_000*mbit)
+			p.send(minWindowBytes) // causes a probe
+			time.Sleep(time.Second)
+			linked := p.sender.node.transport.RoundTrip()
+			p.receiver.node.kill()
+			time.Sleep(time.Second)
+			if lost := p.sender.node.transport.RoundTrip(); linked.Truncate(ms) != want || lost.Truncate(ms) != want {
+				t.Errorf("%v with the link and %v after it, want %v", linked, lost, want)
+			}
+		})
+	}
+}
+
+// A transfer beside the link shares the path with it, and delays neither its heartbeats nor its data.
+func TestThrottle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size, bitRate = 4 << 20, 3 * mbit
+		p := newLinkedPair(t, 20*ms, bitRate)
+		began, done := time.Now(), make(chan error)
+		go func() {
+			_, err := p.sender.node.transport.Throttle(t.Context(), netip.MustParseAddr("192.0.2.1"), &p.path).Write(make([]byte, size))
+			done <- err
+		}()
+		time.Sleep(3 * time.Second)
+		if took := p.send(1000); took > 350*ms {
+			t.Errorf("an event took %v", took)
+		}
+		err := <-done
+		if wait, took := p.takeLongestWait(), time.Since(began); err != nil || wait > 300*ms || took > transferTime(size, bitRate)+time.Second {
+			t.Errorf("took %v; data waited up to %v; error %v", took, wait, err)
+		}
+	})
+}
+
+func TestThrottledWriteEnds(t *testing.T) {
+	for want, end := range map[error]func(*Transport, context.CancelFunc){
+		context.Canceled: func(_ *Transport, cancel context.CancelFunc) { cancel() },
+		errLinkLost:      func(tr *Transport, _ context.CancelFunc) { tr.Push(replica.CloseLink{Link: 1}) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newLinkedPair(t, 20*ms, mbit)
+			tr := p.sender.node.transport
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			time.AfterFunc(time.Second, func() { end(tr, cancel) })
+			if n, err := tr.Throttle(ctx, netip.Addr{}, &p.path).Write(make([]byte, 1<<20)); !errors.Is(err, want) || n > 1<<18 {
+				t.Errorf("wrote %d bytes with the error %v, want %v", n, err, want)
+			}
+		})
+	}
+}
