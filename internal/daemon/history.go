@@ -9,6 +9,8 @@ import (
 // newBackfillService returns a service that exchanges lock history with the peers.
 func (d *Daemon) newBackfillService() *backfill.Service {
 	s := &backfill.Service{Node: d.node, Peers: map[string]string{}, Secrets: d.clusterSecrets, Dial: d.links.DialPeer, Log: d.rootLogger.Component("history")}
+	s.Throttle = d.links.Throttle
+	s.FailureTimeout = d.cfg.Suspicion.Duration()
 	for _, p := range d.cfg.LinkConfig().Peers {
 		s.Peers[p.Name] = p.URL
 	}

@@ -65,7 +65,7 @@ func (s *Server) runCommand(caller *auth.Caller, from locks.Origin, c locks.Comm
 	select {
 	case r = <-box:
 		return r, true
-	case <-time.After(replyTimeout):
+	case <-time.After(s.cfg.atDistance(replyTimeout)):
 		return r, false
 	}
 }

@@ -10,9 +10,11 @@ import (
 	"holdfast/internal/node/nodetest"
 )
 
-// A command waits for a delayed reply up to replyTimeout, and closes its session in any case.
+// A command waits for a delayed reply up to its limit, and closes its session in any case.
 func TestRunCommandWaitsForItsReply(t *testing.T) {
-	for delay, answered := range map[time.Duration]bool{replyTimeout - 1: true, replyTimeout + 1: false} {
+	const roundTrip = time.Second
+	const limit = replyTimeout + 10*roundTrip
+	for delay, answered := range map[time.Duration]bool{limit - 1: true, limit + 1: false} {
 		synctest.Test(t, func(t *testing.T) {
 			advanceToTokenClock()
 			journal := new(nodetest.Gate)
@@ -22,8 +24,8 @@ func TestRunCommandWaitsForItsReply(t *testing.T) {
 			}
 			time.AfterFunc(delay, func() { journal.Open(n) })
 			start := time.Now()
-			r, ok := newServer(t, Config{Node: n}, nil).runCommand(nil, locks.Origin{}, locks.Command{Op: locks.OpAcquire, Key: []byte("k")})
-			if ok != answered || (r.Code == locks.Granted) != answered || time.Since(start) != min(delay, replyTimeout) {
+			r, ok := newServer(t, Config{Node: n, RoundTrip: func() time.Duration { return roundTrip }}, nil).runCommand(nil, locks.Origin{}, locks.Command{Op: locks.OpAcquire, Key: []byte("k")})
+			if ok != answered || (r.Code == locks.Granted) != answered || time.Since(start) != min(delay, limit) {
 				t.Errorf("with a delay of %v: %v, %t after %v", delay, r.Code, ok, time.Since(start))
 			}
 			if time.Sleep(time.Second); len(n.Clients()) != 0 {

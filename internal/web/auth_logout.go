@@ -88,7 +88,7 @@ func (s *Server) broadcastSignOut(r *http.Request, cookies []string) {
 	if len(s.clusterSecrets()) == 0 {
 		return // without a cluster secret, only this node accepts the cookies
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), logoutTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.atDistance(logoutTimeout))
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, m := range s.members() {

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 
+	"holdfast/internal/base/socket"
 	"holdfast/internal/web/fatal"
 )
 
@@ -33,11 +34,26 @@ func (s *Server) routePeers(next http.Handler) http.Handler {
 		case c != nil && c.exceededLimit != 0:
 			s.refuseConn(w, r, r.RemoteAddr, c.exceededLimit)
 		case clustered && s.cfg.PeerHistory != nil && r.URL.Path == s.cfg.PeerHistoryPath:
-			s.cfg.PeerHistory.ServeHTTP(w, r)
+			s.serveHistory(w, r, c)
 		default:
 			next.ServeHTTP(w, r)
 		}
 	})
+}
+
+// historyNotSentBytes keeps a backlog out of the kernel, which would send it as fast as TCP allows.
+const historyNotSentBytes = 16 << 10
+
+// serveHistory passes a request to Config.PeerHistory. On a slow link a copy takes minutes, so it ends
+// with the long polls.
+func (s *Server) serveHistory(w http.ResponseWriter, r *http.Request, c *trackedConn) {
+	if c != nil {
+		socket.SetNotSentLowat(c.Conn, historyNotSentBytes) // best effort: it only makes heartbeats more prompt
+	}
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	defer context.AfterFunc(s.pollCtx, cancel)()
+	s.cfg.PeerHistory.ServeHTTP(w, r.WithContext(ctx))
 }
 
 // claimResponse keeps evict from sending a 503 for a request that is executed. It returns false if that

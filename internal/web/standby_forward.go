@@ -47,7 +47,7 @@ func newForwardTransport(cfg *Config) *http.Transport {
 
 // dialPeer connects to a peer's HTTP port, with TLS if secure is set.
 func dialPeer(ctx context.Context, cfg *Config, addr string, secure bool) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, forwardDialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cfg.atDistance(forwardDialTimeout))
 	defer cancel()
 	dial := cfg.DialPeer
 	if dial == nil {
@@ -200,7 +200,7 @@ func (s *Server) watchTarget(name string, r *http.Request, lost func()) (stop fu
 	stopping, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
-		ticker := time.NewTicker(peerCheckInterval)
+		ticker := time.NewTicker(peerCheckInterval + s.cfg.roundTrip())
 		defer ticker.Stop()
 		for missed := 0; missed < 2; {
 			select {

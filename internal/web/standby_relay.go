@@ -29,7 +29,7 @@ func (s *Server) dialActive(ctx context.Context, r *http.Request, protocol strin
 	}
 	header := http.Header{"User-Agent": {r.UserAgent()}}
 	s.addForwardHeaders(header, r)
-	dialCtx, cancelDial := context.WithTimeout(ctx, relayHandshakeTimeout)
+	dialCtx, cancelDial := context.WithTimeout(ctx, s.cfg.atDistance(relayHandshakeTimeout))
 	defer cancelDial()
 	// A redirect would take the signature, the cookies and then the client's hello to another address.
 	client := &http.Client{Transport: s.forwardTransport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
