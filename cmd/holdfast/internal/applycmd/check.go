@@ -71,7 +71,7 @@ func (r *run) check(step rollout.Step, expected reach) error {
 		}
 		config = r.runningConfig(step)
 	}
-	for deadline := time.Now().Add(retryPeriod); ; time.Sleep(pollInterval) {
+	for deadline := time.Now().Add(r.atDistance(retryPeriod)); ; time.Sleep(pollInterval) {
 		isLast := time.Now().After(deadline) // behind a firewall, one probe can outlast the period
 		problems, warnings := judge(r.probe(step.Node, r.targets(config)), expected)
 		switch {

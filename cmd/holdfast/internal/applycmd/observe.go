@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"holdfast/cmd/holdfast/internal/clusterdir"
 	"holdfast/cmd/holdfast/internal/rollout"
@@ -150,6 +151,7 @@ func (r *run) observeCluster() {
 			r.state.Split = r.state.Split || (err == nil && view.Active != r.state.View.Active)
 		case err == nil:
 			r.state.View = view
+			r.roundTrip = max(r.roundTrip, time.Duration(view.RoundTrip*float64(time.Second)))
 			fallthrough
 		default:
 			r.informant, r.viewErr = peer.Name, err

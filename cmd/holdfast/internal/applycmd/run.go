@@ -13,6 +13,7 @@ import (
 	"holdfast/cmd/holdfast/internal/rollout"
 	"holdfast/internal/base/escape"
 	"holdfast/internal/base/explain"
+	"holdfast/internal/base/membership"
 )
 
 const (
@@ -39,7 +40,8 @@ type run struct {
 	done      map[string]bool // the completed steps, by identify
 	printed   map[string]bool // lines of progress
 	warned    map[string]bool
-	failure   error // once there is one, only urgent steps are taken
+	roundTrip time.Duration // the longest that the cluster has reported
+	failure   error         // once there is one, only urgent steps are taken
 }
 
 func newRun(a *cli.App) *run {
@@ -67,6 +69,11 @@ func (r *run) warn(node, warnings string) {
 		}
 		r.warned[line] = true
 	}
+}
+
+// atDistance extends a time limit by the round trips between the nodes.
+func (r *run) atDistance(limit time.Duration) time.Duration {
+	return membership.AtDistance(limit, r.roundTrip)
 }
 
 func (r *run) close() {
@@ -125,7 +132,7 @@ func (r *run) takeSteps(ctx context.Context) error {
 	if r.dryRun {
 		return plan.Unreached
 	}
-	for deadline := time.Now().Add(waitLimit); len(steps) > 0; steps = r.remaining(plan) {
+	for deadline := time.Now().Add(r.atDistance(waitLimit)); len(steps) > 0; steps = r.remaining(plan) {
 		awaited, err := r.take(steps[0], steps[1:])
 		switch {
 		case errors.Is(err, errSuperseded):
@@ -133,12 +140,12 @@ func (r *run) takeSteps(ctx context.Context) error {
 		case err != nil:
 			r.fail(steps[0], err)
 		case awaited == "":
-			deadline = time.Now().Add(waitLimit)
+			deadline = time.Now().Add(r.atDistance(waitLimit))
 			clear(r.printed)
 		case time.Now().After(deadline):
 			r.printStatus()
 			return fmt.Errorf("gave up after %s: %s\nFix the cause, and apply the folder again. "+
-				"If the nodes' present settings are the cause, stop their services first: a node that is down is repaired at once", explain.ShortDuration(waitLimit), awaited)
+				"If the nodes' present settings are the cause, stop their services first: a node that is down is repaired at once", explain.ShortDuration(r.atDistance(waitLimit).Round(time.Second)), awaited)
 		default:
 			r.progress(awaited)
 			time.Sleep(pollInterval)

@@ -10,8 +10,6 @@ import (
 	"holdfast/wire"
 )
 
-const pingTimeout = 2 * time.Second
-
 // PingResult is the result of pinging one address. Round-trip times are in microseconds.
 type PingResult struct {
 	Addr     string  `json:"addr"`
@@ -68,7 +66,7 @@ func (r *PingResult) ping(ctx context.Context, cfg session.Config, count int, in
 			}
 		}
 		r.Sent++
-		rtt, err := pingOnce(ctx, c, uint32(r.Sent))
+		rtt, err := pingOnce(ctx, c, uint32(r.Sent), cfg.Timeout)
 		if err != nil {
 			return fmt.Errorf("ping %d: %w", r.Sent, err)
 		}
@@ -77,8 +75,8 @@ func (r *PingResult) ping(ctx context.Context, cfg session.Config, count int, in
 	return nil
 }
 
-func pingOnce(ctx context.Context, c *session.Conn, id uint32) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+func pingOnce(ctx context.Context, c *session.Conn, id uint32, limit time.Duration) (time.Duration, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	defer c.InterruptOnDone(ctx)()
 	start := time.Now()

@@ -45,11 +45,12 @@ type Client struct {
 	cfg  Config
 	http *http.Client
 
-	mu         sync.Mutex // guards the fields below
-	bases      []url.URL  // in the order to try: the last to respond, then configured ones, then learned ones
-	advertised []url.URL  // addresses that the cluster lists
-	clusterID  string     // what an address that is not configured must state; empty = unknown
-	usesTunnel bool       // a configured address has led to a node through another port
+	mu         sync.Mutex    // guards the fields below
+	bases      []url.URL     // in the order to try: the last to respond, then configured ones, then learned ones
+	advertised []url.URL     // addresses that the cluster lists
+	clusterID  string        // what an address that is not configured must state; empty = unknown
+	usesTunnel bool          // a configured address has led to a node through another port
+	roundTrip  time.Duration // the longest that a node has reported
 }
 
 // New returns a client. It connects on the first request.
@@ -57,9 +58,10 @@ func New(cfg Config) *Client {
 	if cfg.AuthToken == nil {
 		cfg.AuthToken = func() string { return "" }
 	}
-	c := &Client{cfg: cfg, http: &http.Client{
+	c := &Client{cfg: cfg}
+	c.http = &http.Client{
 		Transport: routeTransport{&http.Transport{
-			DialContext:           cfg.dial,
+			DialContext:           c.dial,
 			TLSClientConfig:       cfg.TLS.Config,
 			TLSHandshakeTimeout:   dialTimeout,
 			ResponseHeaderTimeout: responseTimeout,
@@ -68,7 +70,7 @@ func New(cfg Config) *Client {
 		}, cfg.Route},
 		// net/http would send the auth token to any redirect target.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}
+	}
 	for _, base := range cfg.Bases {
 		c.bases = append(c.bases, baseURL(base))
 	}
@@ -77,6 +79,19 @@ func New(cfg Config) *Client {
 
 // Close closes the idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
+
+// AtDistance extends a time limit by the round trips between the nodes, once a view has reported them.
+func (c *Client) AtDistance(limit time.Duration) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return membership.AtDistance(limit, c.roundTrip)
+}
+
+func (c *Client) learnRoundTrip(view *membership.View) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.roundTrip = max(c.roundTrip, view.LongestRoundTrip())
+}
 
 // basesInOrder returns a copy of the base URLs in the order in which to try them.
 func (c *Client) basesInOrder() []url.URL {

@@ -34,7 +34,7 @@ func (c *Client) listsUnconfigured(view *membership.View) bool {
 // still starting. An ingress in front of it may hide the route that states it. The response also shows
 // whether a configured address is a tunnel.
 func (c *Client) fetchClusterID(ctx context.Context, base url.URL) (id string, stated bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.AtDistance(viewTimeout))
 	defer cancel()
 	var node struct {
 		ClusterID *string `json:"cluster_id"`

@@ -13,12 +13,13 @@ import (
 
 // dial connects to addr. If its host has several IP addresses, dial picks one at which a server
 // responds.
-func (cfg Config) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+func (c *Client) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	cfg := &c.cfg
 	u := ctx.Value(requestURLKey{}).(*url.URL)
 	if cfg.Route.Proxy.isUsedFor(u) {
 		return cfg.Route.Proxy.Dial(ctx, u)
 	}
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.AtDistance(dialTimeout))
 	defer cancel()
 	if cfg.Dial != nil {
 		return cfg.Dial(ctx, network, addr)

@@ -97,7 +97,7 @@ func (c *Client) FetchView(ctx context.Context, base url.URL) (*NodeView, error)
 // fetchViewOf asks base for the named node's view. A node that does not forward responds with its
 // own.
 func (c *Client) fetchViewOf(ctx context.Context, base url.URL, name string) (*NodeView, error) {
-	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.AtDistance(viewTimeout))
 	defer cancel()
 	nv := &NodeView{Base: base}
 	at := &NodeView{Base: base, Name: name}
@@ -106,6 +106,7 @@ func (c *Client) fetchViewOf(ctx context.Context, base url.URL, name string) (*N
 		return nil, err
 	}
 	nv.receivedAt = time.Now()
+	c.learnRoundTrip(&nv.View)
 	if !c.listsUnconfigured(&nv.View) || c.refreshClusterID(ctx, base) == nil { // otherwise the addresses could not be checked
 		c.LearnAddresses(&nv.View)
 	}
@@ -120,7 +121,7 @@ func (c *Client) fetchViewOf(ctx context.Context, base url.URL, name string) (*N
 // FetchCertificateWarning returns a node's warning about its certificate. It returns "" if there is
 // none or the request fails.
 func (c *Client) FetchCertificateWarning(ctx context.Context, at *NodeView) string {
-	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.AtDistance(viewTimeout))
 	defer cancel()
 	var node Node
 	if c.GetFrom(ctx, at, "/v1/node", &node) != nil || node.Name != at.Name { // a proxy may choose another node

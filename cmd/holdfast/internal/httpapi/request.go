@@ -81,7 +81,7 @@ func (c *Client) GetFrom(ctx context.Context, at *NodeView, path string, out any
 // sendToActive tries each address until one leads to the active node. While nodes respond but none
 // is active, it retries for up to ActiveTimeout.
 func (c *Client) sendToActive(ctx context.Context, r request, out any) error {
-	deadline := time.Now().Add(c.cfg.ActiveTimeout)
+	deadline := time.Now().Add(c.AtDistance(c.cfg.ActiveTimeout))
 	var unknown error // set once a try may have been executed, which a later refusal does not rule out
 	for {
 		noActive := &NoActiveError{}

@@ -86,6 +86,7 @@ func (c *Client) Survey(ctx context.Context) (*Survey, error) {
 func (c *Client) SurveyWithin(ctx context.Context, timeout time.Duration) (*Survey, error) {
 	s := &Survey{timeout: timeout, certificateErrs: map[url.URL]error{}}
 	failed := s.fetchViews(ctx, c, c.basesInOrder())
+	s.retryDistant(ctx, c, failed)
 	if len(s.views) == 0 {
 		noActive := &NoActiveError{}
 		for _, base := range c.basesInOrder() {
@@ -122,6 +123,21 @@ func (c *Client) SurveyWithin(ctx context.Context, timeout time.Duration) (*Surv
 	return s, nil
 }
 
+// retryDistant asks again at the addresses that did not respond in time, if the others have shown that
+// the limit was far too short for this cluster.
+func (s *Survey) retryDistant(ctx context.Context, c *Client, failed map[url.URL]error) {
+	if c.AtDistance(s.timeout) < s.timeout*3/2 {
+		return
+	}
+	late := slices.DeleteFunc(c.basesInOrder(), func(base url.URL) bool {
+		return !errors.Is(failed[base], errNoAnswer) || (s.active != nil && s.active.reportsDown(base))
+	})
+	for _, base := range late {
+		delete(failed, base)
+	}
+	maps.Copy(failed, s.fetchViews(ctx, c, late))
+}
+
 // refresh replaces the views that are outdated, as after the wait for a hung node. A node that no longer
 // responds is dropped, and the wait for it may outdate the others once more.
 func (s *Survey) refresh(ctx context.Context, c *Client, failed map[url.URL]error) error {
@@ -146,7 +162,7 @@ func (s *Survey) refresh(ctx context.Context, c *Client, failed map[url.URL]erro
 
 // fetchOutdated returns the views, with a new one or an error for each that is outdated.
 func (s *Survey) fetchOutdated(ctx context.Context, c *Client) ([]*NodeView, []error) {
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	ctx, cancel := context.WithTimeout(ctx, c.AtDistance(s.timeout))
 	defer cancel()
 	found, errs := slices.Clone(s.views), make([]error, len(s.views))
 	var wg sync.WaitGroup
@@ -161,7 +177,7 @@ func (s *Survey) fetchOutdated(ctx context.Context, c *Client) ([]*NodeView, []e
 
 // fetchViews concurrently adds the views of the nodes at bases, and returns the errors by address.
 func (s *Survey) fetchViews(ctx context.Context, c *Client, bases []url.URL) map[url.URL]error {
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	ctx, cancel := context.WithTimeout(ctx, c.AtDistance(s.timeout))
 	defer cancel()
 	found, errs := make([]*NodeView, len(bases)), make([]error, len(bases))
 	began, finished := time.Now(), make(chan int)
@@ -173,7 +189,7 @@ func (s *Survey) fetchViews(ctx context.Context, c *Client, bases []url.URL) map
 	}
 	for pending := slices.Clone(bases); len(pending) > 0; {
 		if s.active != nil && s.active.reportsDown(pending...) {
-			grace := time.AfterFunc(downGrace+2*s.activeDelay-time.Since(began), cancel)
+			grace := time.AfterFunc(c.AtDistance(downGrace)+2*s.activeDelay-time.Since(began), cancel)
 			defer grace.Stop()
 		}
 		i := <-finished
@@ -211,7 +227,7 @@ func (s *Survey) noteActive(nv *NodeView, delay time.Duration) {
 
 // fetchForwardedViews concurrently asks via for the missing views of the nodes that it reports alive.
 func (s *Survey) fetchForwardedViews(ctx context.Context, c *Client, via *NodeView) {
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	ctx, cancel := context.WithTimeout(ctx, c.AtDistance(s.timeout))
 	defer cancel()
 	found := make([]*NodeView, len(via.View.Nodes))
 	began := time.Now()

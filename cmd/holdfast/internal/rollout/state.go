@@ -60,6 +60,8 @@ type View struct {
 	Nodes  []NodeView
 	Raft   struct{ Members []Member }
 
+	RoundTrip float64 `json:"round_trip"` // seconds, between the most distant nodes
+
 	Version struct {
 		InForce int `json:"in_force"`
 	} `json:"cluster_version"`
