@@ -76,7 +76,7 @@
 // While data flows, the link asks its owner for a few more heartbeats per window (replica.Probe).
 //
 // The target for a heartbeat's round trip is that of the empty path, plus a quarter of Config.Timeout.
-// If a heartbeat was sent with F bytes in flight and its echo took the time R, the window becomes
+// If F bytes were in flight, and the echo behind them came after the time R, the window becomes
 // F × target / R. That is what the path delivers within the target, so a fast, long link stays full.
 // An idle link returns to minWindowBytes.
 //

@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// minWindowBytes may always be in flight. That is a quarter of a second at 1 Mbit/s.
-	minWindowBytes = 4 * sentFragmentBytes
+	// minWindowBytes may always be in flight. That is about TCP's own initial window.
+	minWindowBytes = 2 * sentFragmentBytes
 
 	// probesPerWindow is how often the sender asks for an echo while it fills a window.
 	probesPerWindow = 4
@@ -46,6 +46,8 @@ type window struct {
 	arrived int64
 	probed  int64 // sent at the last probe
 	limit   int64 // for the bytes in flight
+
+	lastSentAt time.Time
 }
 
 func (w *window) inFlight() int64 { return w.sent - w.arrived }
@@ -82,6 +84,7 @@ func (f *flowControl) admit(kind traffic, n int) (retry <-chan struct{}) {
 	}
 	if w := &f.windows[kind]; w.inFlight() < w.limit {
 		w.sent += int64(n)
+		w.lastSentAt = time.Now()
 		return nil
 	}
 	if f.echoed == nil {
@@ -129,7 +132,7 @@ func (f *flowControl) handleEcho(nonce uint64, now time.Time) (roundTrip time.Du
 	took := max(now.Sub(echoed.sentAt), time.Microsecond) // a coarse clock may not have advanced
 	f.adjustBaseLocked(took)
 	for i := range f.windows {
-		f.windows[i].adjust(echoed.windows[i], float64(f.target())/float64(took))
+		f.windows[i].adjust(echoed.windows[i], f.target(), now)
 	}
 	if f.echoed != nil {
 		close(f.echoed)
@@ -153,11 +156,12 @@ func (f *flowControl) adjustBaseLocked(took time.Duration) {
 	}
 }
 
-// adjust handles the echo of a heartbeat that was sent when the window was then. factor is the target
-// divided by its round trip. The limit grows by no more than what has arrived, which doubles it in a
-// round trip, because a shaper lets a short burst pass at a rate that it does not sustain.
-func (w *window) adjust(then window, factor float64) {
-	fits := float64(then.inFlight()) * factor
+// adjust handles the echo of a heartbeat that was sent when the window was then. The limit grows by no
+// more than what has arrived, which doubles it in a round trip, because a shaper lets a short burst
+// pass at a rate that it does not sustain.
+func (w *window) adjust(then window, target time.Duration, now time.Time) {
+	took := max(now.Sub(then.lastSentAt), time.Microsecond)
+	fits := float64(then.inFlight()) * target.Seconds() / took.Seconds()
 	grown := w.limit + then.sent - w.arrived
 	w.limit = max(int64(min(fits, float64(grown))), minWindowBytes)
 	w.arrived = then.sent

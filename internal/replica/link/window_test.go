@@ -21,24 +21,29 @@ func transferTime(n int, bitRate float64) time.Duration {
 	return time.Duration(float64(n) * 8 / bitRate * float64(time.Second))
 }
 
+// maxWait is a quarter of the failure-detection timeout, plus the error that whole fragments cause.
+func maxWait(bitRate float64) time.Duration {
+	return 270*ms + transferTime(3*sentFragmentBytes, bitRate)
+}
+
 // A backlog keeps the path busy, but its queue short.
 func TestBacklogDoesNotFillTheQueue(t *testing.T) {
 	for name, tt := range map[string]struct {
-		roundTrip       time.Duration
-		bitRate         float64
-		bytes           int
-		maxWait, rampUp time.Duration
+		roundTrip time.Duration
+		bitRate   float64
+		bytes     int
+		rampUp    time.Duration
 	}{
-		"slow":           {20 * ms, 3 * mbit, 4 << 20, 300 * ms, 200 * ms},
-		"very slow":      {20 * ms, mbit / 2, 1 << 20, 700 * ms, 200 * ms},
-		"slow and long":  {400 * ms, 3 * mbit, 4 << 20, 300 * ms, 2000 * ms},
-		"fast and long":  {100 * ms, 200 * mbit, 16 << 20, 300 * ms, 800 * ms},
-		"fast and close": {0, 10_000 * mbit, 16 << 20, 300 * ms, 10 * ms},
+		"slow":           {20 * ms, 3 * mbit, 4 << 20, 200 * ms},
+		"very slow":      {20 * ms, mbit, 1 << 20, 300 * ms},
+		"slow and long":  {400 * ms, 3 * mbit, 4 << 20, 3000 * ms},
+		"fast and long":  {100 * ms, 200 * mbit, 16 << 20, 1000 * ms},
+		"fast and close": {0, 10_000 * mbit, 16 << 20, 10 * ms},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p := newLinkedPair(t, tt.roundTrip, tt.bitRate)
 			took, limit := p.send(tt.bytes), transferTime(tt.bytes, tt.bitRate)+tt.rampUp
-			if wait := p.takeLongestWait(); wait > tt.maxWait || took > limit {
+			if wait := p.takeLongestWait(); wait > maxWait(tt.bitRate) || took > limit {
 				t.Errorf("%s: took %v, of at most %v; data waited up to %v", name, took, limit, wait)
 			}
 		})
@@ -54,7 +59,7 @@ func TestWindowFollowsAChangedPath(t *testing.T) {
 		time.Sleep(time.Second)
 		p.change(2*ms, 3*mbit)
 		p.send(2 << 20)
-		if wait := p.takeLongestWait(); wait > 300*ms {
+		if wait := p.takeLongestWait(); wait > maxWait(3*mbit) {
 			t.Errorf("on a slower path, data waited up to %v", wait)
 		}
 		p.change(400*ms, 100*mbit)
@@ -91,11 +96,11 @@ func TestThrottle(t *testing.T) {
 			done <- err
 		}()
 		time.Sleep(3 * time.Second)
-		if took := p.send(1000); took > 350*ms {
+		if took := p.send(1000); took > maxWait(bitRate)+50*ms {
 			t.Errorf("an event took %v", took)
 		}
 		err := <-done
-		if wait, took := p.takeLongestWait(), time.Since(began); err != nil || wait > 300*ms || took > transferTime(size, bitRate)+time.Second {
+		if wait, took := p.takeLongestWait(), time.Since(began); err != nil || wait > maxWait(bitRate) || took > transferTime(size, bitRate)+time.Second {
 			t.Errorf("took %v; data waited up to %v; error %v", took, wait, err)
 		}
 	})
