@@ -51,6 +51,9 @@ var (
 // stress lists the tests of e2e that load a node in their own process, for the race detector.
 var stress = []string{"TestSixtyFourClientsOnEightKeys"}
 
+// distant lists the tests of cluster whose nodes have long or slow links, and the default time limits.
+var distant = []string{"TestDistantNodes", "TestSlowLinkWithDeepQueue"}
+
 // gate is what CI runs after make test. It checks each behaviour once.
 func gate(ordinary []string) []phase {
 	raced := join(without(ordinary, slices.Concat(programs, sequential, testTools)))
@@ -120,7 +123,7 @@ func fullTier(ordinary []string) []phase {
 		{
 			{
 				{name: "race", flags: "-race -p 3 -parallel 4", packages: join(ordinary), skip: ownStage},
-				{name: "cluster", flags: "-race -parallel 4", packages: cluster},
+				{name: "cluster", flags: "-race -parallel 4", packages: cluster, skip: distant},
 				{name: "compat", flags: "-race -parallel 6 -timeout 1h", packages: compat, skip: compatBuilds},
 				{name: "cancels", packages: cluster, tests: []string{"TestCancelsLeaveNothing"}, args: "-cancels 100000"},
 				drivers,
@@ -139,6 +142,7 @@ func fullTier(ordinary []string) []phase {
 			{name: "java-release", flags: "-timeout 1h", packages: e2e, tests: javaReleases},
 			{name: "deploy", module: "internal/test/deploy", flags: "-parallel 8", packages: "./...", skip: append([]string{"TestApply"}, demos...)},
 			{name: "apply", module: "internal/test/deploy", flags: "-timeout 1h", packages: ".", tests: []string{"TestApply"}},
+			{name: "distant", flags: "-parallel 2", packages: cluster, tests: distant},
 			{name: "timed", env: harness.AloneEnv + "=1", flags: "-p 1", timed: true},
 			{name: "demos", module: "internal/test/deploy", flags: "-parallel 2", packages: ".", tests: demos},
 			{name: "fuzz", shell: "FUZZTIME=5 FUZZTARGETS='" + fuzzed + "' tools/fuzz.sh"},
