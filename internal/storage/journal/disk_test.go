@@ -182,6 +182,9 @@ func TestForeignJournalIsNeverOverwritten(t *testing.T) {
 				if text, _ := os.ReadFile(path); string(text) != "other locks" || !w.foundForeignFile() {
 					t.Errorf("%s: the file has %.20q, and the failure is %v", name, text, w.failure)
 				}
+				if files, _ := os.ReadDir(dir); len(files) != 1 {
+					t.Errorf("%s: the directory has %v", name, files)
+				}
 			})
 		}
 	}

@@ -12,7 +12,7 @@
 //
 // A new file is also written at every start and after every error. Nothing is ever appended to a
 // file after a failed write or fsync, because a later fsync may succeed without making the earlier
-// data durable. It replaces only the journal that this process has read or written: see ErrForeign.
+// data durable. It overwrites only the journal that this process has read or written: see foreign.go.
 //
 // # Zeros
 //

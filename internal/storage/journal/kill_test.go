@@ -54,9 +54,13 @@ func TestCrashAtEveryFileOperation(t *testing.T) {
 func TestRenameReportsEveryError(t *testing.T) {
 	for n := 0; ; n++ {
 		dir := t.TempDir()
-		filetrace.Image{newJournalName: ""}.Restore(t, dir)
-		var err error
-		op, failed := filetrace.Failing(t, dir, n, func() { err = newOSDir(dir).Rename(newJournalName, journalName) })
+		disk := newOSDir(dir)
+		f, err := disk.Create(newJournalName)
+		if err != nil {
+			t.Fatal(err)
+		}
+		op, failed := filetrace.Failing(t, dir, n, func() { err = disk.Rename(newJournalName, journalName) })
+		f.Close()
 		if errors.Is(err, syscall.EIO) != failed {
 			t.Errorf("%q fails: error %v", op, err)
 		}

@@ -33,6 +33,8 @@ type osFile struct {
 	recent         []byte // the last two writes
 	lastWriteBytes int
 	readBuf        []byte
+
+	closed bool
 }
 
 // Write appends p, unless the file has been overwritten.
@@ -47,15 +49,18 @@ func (f *osFile) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// checkContent returns ErrForeign if the file has lost its last two writes. The last one alone would
+// checkContent returns an error if the file has lost its last two writes. The last one alone would
 // prove nothing if the file was overwritten between the previous check and that write.
 func (f *osFile) checkContent() error {
 	f.readBuf = slices.Grow(f.readBuf[:0], len(f.recent))[:len(f.recent)]
 	_, err := f.file.ReadAt(f.readBuf, f.end-int64(len(f.recent)))
-	if err == io.EOF || (err == nil && !bytes.Equal(f.readBuf, f.recent)) {
-		return fmt.Errorf("%s was overwritten, and is %w", f.dir.path(journalName), ErrForeign)
+	switch isLost := err == io.EOF || (err == nil && !bytes.Equal(f.readBuf, f.recent)); {
+	case !isLost:
+		return err
+	case f == f.dir.renamed:
+		return f.dir.foreignError()
 	}
-	return err
+	return fmt.Errorf("%s was overwritten", f.file.Name())
 }
 
 // Sync makes the records durable, together with any zeros that are due.
@@ -65,7 +70,11 @@ func (f *osFile) Sync() error {
 		f.extendZeros()
 	}
 	f.syncedEnd = f.end
-	return syncData(f.file)
+	err := syncData(f.file)
+	if err != nil { // the kernel may drop those writes, which is no sign of another program
+		f.recent, f.lastWriteBytes = nil, 0
+	}
+	return err
 }
 
 // extendZeros reports no error, because the records do not need the zeros.
@@ -86,4 +95,11 @@ func hasRoomForZeros(fileBytes, freeBytes int64) bool { return freeBytes > 2*fil
 // Trim removes the zeros.
 func (f *osFile) Trim() error { return f.file.Truncate(f.end) }
 
-func (f *osFile) Close() error { return f.file.Close() }
+// Close notes the size and time of the journal, by which a later change is noticed.
+func (f *osFile) Close() error {
+	if d := f.dir; f == d.renamed && d.own != nil && f.checkContent() == nil {
+		d.own, _ = f.file.Stat() // nil makes it foreign, so that it is kept
+	}
+	f.closed = true
+	return f.file.Close()
+}

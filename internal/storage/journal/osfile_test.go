@@ -213,11 +213,9 @@ func TestNewFileLeavesAForeignJournalWhole(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, journalName), []byte(foreign), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	f, err := disk.Create(newJournalName)
-	if err != nil {
-		t.Fatal(err)
+	if _, err := disk.Create(newJournalName); !errors.Is(err, ErrForeign) {
+		t.Errorf("Create returned %v", err)
 	}
-	f.Close()
 	if got := string(readJournal(t, dir)); got != foreign {
 		t.Errorf("the journal has %q, want %q", got, foreign)
 	}

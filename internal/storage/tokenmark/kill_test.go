@@ -79,7 +79,7 @@ func TestEveryIOErrorIsReported(t *testing.T) {
 		"mkdir data: create data directory", "open .: create data directory", "sync .: create data directory",
 		"open data/lock: open data directory", "lock data/lock: lock data/lock",
 		"truncate data/lock: <nil>", "write data/lock: <nil>", // the PID is only informational
-		"open data/token-mark: read token mark",
+		"open data/token-mark: read token mark", "open data: open data directory",
 		"open data/token-mark.new: store token mark", "write data/token-mark.new: store token mark",
 		"truncate data/token-mark.new: store token mark", "sync data/token-mark.new: store token mark",
 		"rename data/token-mark.new: <nil>", "rename data/token-mark.new: store token mark", // the first is the exchange

@@ -11,8 +11,6 @@ import (
 	"syscall"
 )
 
-const lockFileName = "lock"
-
 // lockDir takes an exclusive flock on the directory's lock file. The kernel releases it however the
 // process ends, so a leftover file is harmless. The PID in the file is only informational.
 func lockDir(path string) (*os.File, error) {

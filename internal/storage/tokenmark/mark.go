@@ -18,6 +18,7 @@ import (
 )
 
 const (
+	lockFileName = "lock"
 	markFileName = "token-mark"
 	tempFileName = "token-mark.new" // the next mark is written here first; never read
 )
@@ -29,11 +30,14 @@ var ErrInUse = errors.New("in use by another process")
 type Dir struct {
 	// Immutable after Open.
 	path     string
-	lockFile *os.File
+	dir      *os.File // kept open, so that no other directory gets its inode number
 	openFile func(path string) (*os.File, error) // replaced in tests to simulate a full disk
 
 	mu         sync.Mutex // guards storedMark, and serializes writes
 	storedMark uint64     // the mark on disk
+
+	lockMu   sync.Mutex // guards lockFile
+	lockFile *os.File
 }
 
 // Open locks the directory and returns its mark, or 0 if none has been stored. It creates the
@@ -51,7 +55,37 @@ func Open(path string) (*Dir, uint64, error) {
 	if d.storedMark, err = readMark(filepath.Join(path, markFileName)); err != nil {
 		return nil, 0, errors.Join(err, lock.Close())
 	}
+	if d.dir, err = os.Open(path); err != nil {
+		return nil, 0, errors.Join(fmt.Errorf("open data directory: %w", err), lock.Close())
+	}
 	return d, d.storedMark, nil
+}
+
+// IsLocked reports whether the path still leads to the directory that Open has locked, and no other
+// process has taken that over. If only the lock file was deleted or replaced, it locks the new one.
+func (d *Dir) IsLocked() bool {
+	d.lockMu.Lock()
+	defer d.lockMu.Unlock()
+	if !isAt(d.dir, d.path) {
+		return false
+	}
+	if isAt(d.lockFile, filepath.Join(d.path, lockFileName)) {
+		return true
+	}
+	lock, err := lockDir(d.path)
+	if err != nil {
+		return false
+	}
+	_ = d.lockFile.Close() // it has lost its name
+	d.lockFile = lock
+	return true
+}
+
+// isAt reports whether path leads to the open file f.
+func isAt(f *os.File, path string) bool {
+	open, openErr := f.Stat()
+	named, namedErr := os.Stat(path)
+	return openErr == nil && namedErr == nil && os.SameFile(open, named)
 }
 
 // CreateAll creates a directory and its missing parents, durably.
@@ -96,7 +130,9 @@ func (d *Dir) Store(mark uint64) error {
 func (d *Dir) Close() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.lockFile.Close()
+	d.lockMu.Lock()
+	defer d.lockMu.Unlock()
+	return errors.Join(d.dir.Close(), d.lockFile.Close())
 }
 
 // replaceMarkFile atomically replaces the mark file with text. It fsyncs the new file before
