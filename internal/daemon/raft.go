@@ -65,11 +65,11 @@ func (d *Daemon) saveRaft(write *quorum.Persist) error {
 // saveRaftClock ignores an error, which can only lengthen a lease. The token mark reports a failing disk.
 func (d *Daemon) saveRaftClock() { _ = d.dataDir.SaveRaftClock(replica.Time(d.raftClock.Now())) }
 
-// raftLogCheckInterval is how often the node checks that its Raft log has not been deleted.
+// raftLogCheckInterval is how often the node checks that its Raft log has not been deleted or replaced.
 const raftLogCheckInterval = time.Second
 
-// watchRaftLog returns an error once the Raft log has been deleted, or nil when ctx ends. Writes to a
-// deleted log succeed, but are not durable. It checks once more at the end, however the node stops.
+// watchRaftLog returns an error once the Raft log has been deleted or replaced, or nil when ctx ends. Writes
+// to such a log succeed, but are not durable. It checks once more at the end, however the node stops.
 func (d *Daemon) watchRaftLog(ctx context.Context) error {
 	for {
 		select {

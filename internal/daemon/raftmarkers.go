@@ -43,14 +43,33 @@ func (d *osDataDir) ensureMemberFile(hasLog bool) error {
 	return err
 }
 
-// CheckRaftLog also restores memberFile, which may have been deleted with the log. Without it, nodes
-// that all lose their logs would restart as a new cluster while their leases still run.
 func (d *osDataDir) CheckRaftLog() error {
-	if !d.memberFileWritten.Load() || !store.IsDeleted(d.path) {
+	switch {
+	case !d.memberFileWritten.Load():
 		return nil
+	case store.IsDeleted(d.path):
+		return d.handleDeletedLog()
+	case d.raftLog.IsReplaced():
+		return d.handleReplacedLog()
 	}
+	return nil
+}
+
+// handleDeletedLog restores memberFile, which may have been deleted with the log. Without it, nodes
+// that all lose their logs would restart as a new cluster while their leases still run.
+func (d *osDataDir) handleDeletedLog() error {
 	deleted := fmt.Errorf("%s was deleted", store.Dir(d.path))
 	return errors.Join(deleted, os.MkdirAll(d.path, 0o700), createSynced(d.path, memberFile))
+}
+
+// handleReplacedLog keeps the next start from using an old copy. In another directory, as on a disk
+// that was mounted late, the log may be sound, so it is left as it is.
+func (d *osDataDir) handleReplacedLog() error {
+	replaced := fmt.Errorf("%s was replaced or overwritten", store.Dir(d.path))
+	if !d.mark.IsLocked() {
+		return replaced
+	}
+	return errors.Join(replaced, d.MarkRaftLogIncomplete())
 }
 
 func (d *osDataDir) MarkRaftLogIncomplete() error {

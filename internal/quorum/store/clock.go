@@ -23,38 +23,40 @@ func (s *Store) clockPath() string { return s.dir + "-clock" }
 
 // Now returns the time at which the node's clock has to start.
 func (s *Store) Now() replica.Time {
-	if s.lastStamp == nil {
+	entryStamp := s.lastStamp.Load()
+	if entryStamp == nil {
 		return quorum.ClockStart
 	}
-	return s.clock.Resume(s.latestStamp())
+	return s.clock.Resume(s.latestStamp(*entryStamp))
 }
 
-func (s *Store) latestStamp() []byte {
+func (s *Store) latestStamp(entryStamp []byte) []byte {
 	stored, err := os.ReadFile(s.clockPath())
 	if err != nil || len(stored) < 2*journal.StampBytes {
-		return s.lastStamp
+		return entryStamp
 	}
 	later := stored[journal.StampBytes : 2*journal.StampBytes]
-	if !bytes.Equal(stored, s.encodeClock(later)) {
-		return s.lastStamp
+	if !bytes.Equal(stored, encodeClock(entryStamp, later)) {
+		return entryStamp
 	}
 	return later
 }
 
-func (s *Store) encodeClock(later []byte) []byte {
-	stamps := slices.Concat(s.lastStamp, later)
+func encodeClock(entryStamp, later []byte) []byte {
+	stamps := slices.Concat(entryStamp, later)
 	return binary.BigEndian.AppendUint32(stamps, crc32.ChecksumIEEE(stamps))
 }
 
 // SaveClock makes the node's time durable, if the log has entries.
 func (s *Store) SaveClock(now replica.Time) error {
-	if s.lastStamp == nil {
+	entryStamp := s.lastStamp.Load()
+	if entryStamp == nil {
 		return nil
 	}
 	f, err := os.OpenFile(s.clockPath(), os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(s.encodeClock(s.clock.AppendStamp(nil, now)))
+	_, err = f.Write(encodeClock(*entryStamp, s.clock.AppendStamp(nil, now)))
 	return errors.Join(err, f.Sync(), f.Close())
 }

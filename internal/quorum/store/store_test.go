@@ -85,6 +85,9 @@ func describeStored(s quorum.Stored) string {
 func (f *fixture) save(p quorum.Persist) {
 	f.must(f.store.Save(&p))
 	f.model.Add(&p)
+	if f.store.IsReplaced() {
+		f.Fatalf("after %+v the log counts as replaced", p)
+	}
 }
 
 func (f *fixture) lastIndex() uint64 {
