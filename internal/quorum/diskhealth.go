@@ -1,16 +1,20 @@
 package quorum
 
-import "holdfast/internal/replica"
+import (
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3"
+
+	"holdfast/internal/replica"
+)
 
 // A node with a slow disk keeps voting, but leaves the leadership to others if it can. Requests wait for
 // the leader's own disk only after an election, during a membership change, or when it is 8 MiB behind.
 
 // checkDiskHealth notes an overdue write, and warns if the disk counted as healthy until now.
 func (e *Engine) checkDiskHealth() {
-	if !e.disk.writing {
-		return
-	}
-	if warning := e.diskMeter.Observe(e.now, e.now.Sub(e.disk.writeStartedAt)); warning != "" {
+	if warning := e.diskMeter.Observe(e.now, e.writeAge()); warning != "" {
 		e.mesh.Note(replica.FactSlowDisk, replica.Nobody, warning)
 	}
 }
@@ -39,6 +43,49 @@ func (e *Engine) reportedDisk(member uint64) replica.DiskHealth {
 // healthyVoters counts the live voters that report no slow disk.
 func (e *Engine) healthyVoters() int {
 	return e.members.count(func(m member) bool { return m.voter && e.isAlive(m.id) && e.reportedDisk(m.id) != replica.DiskSlow })
+}
+
+// writeTime returns how long a live member's last write took, or the one in flight if that is longer.
+// It is 0 for a release that does not report it.
+func (e *Engine) writeTime(member uint64) time.Duration {
+	if member == e.id.Member {
+		return max(e.disk.lastWriteTook, e.writeAge())
+	}
+	return e.peers.byRank[e.rankOf(member)].writeTime
+}
+
+// majorityWriteTime returns the time in which a majority of the voters writes, without the given member
+// or raft.None. ok is false if too few of them are alive.
+func (e *Engine) majorityWriteTime(without uint64) (took time.Duration, ok bool) {
+	times := make([]time.Duration, 0, replica.MaxNodes)
+	for _, m := range e.members {
+		if m.voter && m.id != without && e.isAlive(m.id) {
+			times = append(times, e.writeTime(m.id))
+		}
+	}
+	slowestNeeded := e.members.voterCount() / 2
+	if slowestNeeded >= len(times) {
+		return 0, false
+	}
+	slices.Sort(times)
+	return times[slowestNeeded], true
+}
+
+// commitWriteTime returns the time that the disks need for one commit or vote, as far as is known.
+func (e *Engine) commitWriteTime() time.Duration {
+	took, _ := e.majorityWriteTime(raft.None)
+	return took
+}
+
+// maxFsyncsPerWrite is by how much a write can be slower than another on an equal disk, as when it
+// starts a new segment of the log.
+const maxFsyncsPerWrite = 5
+
+// othersWriteFaster reports whether a majority without this node has clearly better disks, judging by
+// its overdue write. Otherwise the cluster needs this node, however long that write takes.
+func (e *Engine) othersWriteFaster() bool {
+	others, ok := e.majorityWriteTime(e.id.Member)
+	return ok && (others < e.nodeCfg.FailureTimeout/2 || maxFsyncsPerWrite*others < e.writeAge())
 }
 
 // probeDisk writes the hard state again if a decision depends on a disk that has had nothing to write.

@@ -127,14 +127,14 @@ func (e *Engine) forgetLeader() {
 //
 // A campaign discards the votes that are still being written. So if an election needs the vote of a
 // node with a slow disk, it gets the time for two writes: the vote, and one that may be in flight
-// before it. A write that takes the whole failure-detection timeout counts as stalled.
+// before it. The last write may have been fast, so each gets at least the failure-detection timeout.
 func (e *Engine) campaignDueAt() replica.Time {
 	at := e.election.campaignAt
 	if e.hasSlowDisk() {
 		at = at.Add(2 * e.nodeCfg.Heartbeat)
 	}
 	if e.election.awaitingVotes && 2*e.healthyVoters() <= e.members.voterCount() {
-		at = at.Add(2 * e.nodeCfg.FailureTimeout)
+		at = at.Add(2 * max(e.nodeCfg.FailureTimeout, e.commitWriteTime()))
 	}
 	return at
 }

@@ -4,6 +4,7 @@ package raftnode
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"holdfast/internal/node"
@@ -29,18 +30,29 @@ func New(cfg quorum.Config) (*node.Raft, Writes) {
 }
 
 // Run passes the writes to save, outside the node's mutex, until ctx ends. It calls saveClock regularly
-// and at the end. The engine does not learn of that, so a quiet node keeps serving while its disk pauses.
+// on another goroutine, so that no write waits for it, and at the end. The engine does not learn of that,
+// so a quiet node keeps serving while its disk pauses.
 func (w Writes) Run(ctx context.Context, n *node.Node, save func(*quorum.Persist) error, saveClock func()) {
-	ticker := time.NewTicker(node.ClockStoreInterval)
-	defer ticker.Stop()
+	var clockWriter sync.WaitGroup
+	clockWriter.Go(func() { callRegularly(ctx, saveClock) })
 	for {
 		select {
 		case write := <-w:
 			n.Step(quorum.Persisted{Err: save(write)})
-		case <-ticker.C:
+		case <-ctx.Done():
+			clockWriter.Wait()
+			saveClock()
+			return
+		}
+	}
+}
+
+func callRegularly(ctx context.Context, saveClock func()) {
+	for {
+		select {
+		case <-time.After(node.ClockStoreInterval):
 			saveClock()
 		case <-ctx.Done():
-			saveClock()
 			return
 		}
 	}
