@@ -116,6 +116,22 @@ func fillDisk(t *testing.T, disk string) string {
 	return filler
 }
 
+func extension(key string, token uint64) wire.Request {
+	return wire.Request{Op: wire.OpExtend, Key: []byte(key), Token: token, LeaseMS: 600_000}
+}
+
+// awaitGrant tries a key until the node has noticed that there is room, and returns the token.
+func awaitGrant(t *testing.T, d *testDaemon, key string) (token uint64) {
+	t.Helper()
+	c := harness.Dial(t, d.nativeAddr, "")
+	harness.Poll(t, "a grant of "+key, func() bool {
+		r := c.Do(harness.Try(key, time.Hour))
+		token = r.Token
+		return r.Status == wire.StatusGranted
+	})
+	return token
+}
+
 // With HOLDFAST_JOURNAL=always and a full disk, the node refuses requests and says why, loses no
 // lock, and resumes when space is free.
 func TestFullDiskWithJournalAlways(t *testing.T) {
@@ -123,22 +139,19 @@ func TestFullDiskWithJournalAlways(t *testing.T) {
 	disk := mountSmallDisk(t, "256k")
 	vars := []string{"HOLDFAST_DATA_DIR=" + filepath.Join(disk, "data"), "HOLDFAST_JOURNAL=always"}
 	d := startProcess(t, vars...)
-	before := harness.Dial(t, d.nativeAddr, "").MustAcquire("before", time.Minute)
+	c, key := harness.Dial(t, d.nativeAddr, ""), strings.Repeat("x", 500)
+	granted := map[string]uint64{key: c.MustAcquire(key, time.Minute)}
 	filler := fillDisk(t, disk)
 
-	// A few more grants may fit into the journal's last page.
-	granted := map[string]uint64{"before": before}
-	c := harness.Dial(t, d.nativeAddr, "")
+	// A few extensions may fit into the journal's last page.
 	for i := 0; ; i++ {
-		key := fmt.Sprintf("%d-%s", i, strings.Repeat("x", 500))
-		r := c.Do(wire.Request{Op: wire.OpAcquire, Key: []byte(key), LeaseMS: 600_000, Flags: wire.FlagTry})
+		r := c.Do(extension(key, granted[key]))
 		if r.Status == wire.StatusMoved || r.Op == wire.OpMoved {
 			break
 		}
-		if r.Status != wire.StatusGranted || i > 100 {
-			t.Fatalf("acquire %d got the response %+v", i, r)
+		if r.Status != wire.StatusExtended || i > 100 {
+			t.Fatalf("extension %d got the response %+v", i, r)
 		}
-		granted[key] = r.Token
 	}
 	d.awaitLog(t, "the journal cannot be written: switching over, or refusing requests until it can")
 	if status, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?lease=30&key=other"); status != http.StatusServiceUnavailable || !strings.Contains(body, "no space left on device") {
@@ -149,34 +162,80 @@ func TestFullDiskWithJournalAlways(t *testing.T) {
 	}
 	d.awaitLog(t, "the journal can be written again")
 	assertAllHeld(t, d, granted)
-	granted["after"] = harness.Dial(t, d.nativeAddr, "").MustAcquire("after", time.Minute)
+	granted["after"] = awaitGrant(t, d, "after")
 	d.process.Signal(syscall.SIGKILL)
 	d.waitForExit(t)
 	assertAllHeld(t, startProcess(t, vars...), granted)
 }
 
-// With HOLDFAST_JOURNAL=interval and a full disk, the node keeps serving and logs what a crash
+// With HOLDFAST_JOURNAL=interval and a full disk, the node keeps extending and logs what a crash
 // would lose. Once space is free, the journal has the full state again.
 func TestFullDiskWithJournalInterval(t *testing.T) {
 	t.Parallel()
 	disk := mountSmallDisk(t, "256k")
 	vars := []string{"HOLDFAST_DATA_DIR=" + filepath.Join(disk, "data"), "HOLDFAST_JOURNAL=interval"}
 	d := startProcess(t, vars...)
+	c, key, released := harness.Dial(t, d.nativeAddr, ""), strings.Repeat("x", 500), []byte("released")
+	granted := map[string]uint64{key: c.MustAcquire(key, time.Minute)}
+	releasedToken := c.MustAcquire(string(released), time.Hour)
 	filler := fillDisk(t, disk)
-	c, granted := harness.Dial(t, d.nativeAddr, ""), map[string]uint64{}
 	for i := range 50 {
-		key := fmt.Sprintf("%d-%s", i, strings.Repeat("x", 500))
-		granted[key] = c.MustAcquire(key, time.Minute)
+		if r := c.Do(extension(key, granted[key])); r.Status != wire.StatusExtended {
+			t.Fatalf("extension %d got the response %+v", i, r)
+		}
 	}
 	d.awaitLog(t, "the journal cannot be written: still serving, but a restart would restore the state from before this error")
-	granted["during"] = c.MustAcquire("during", time.Minute)
+	if r := c.Do(wire.Request{Op: wire.OpRelease, Key: released, Token: releasedToken}); r.Status != wire.StatusReleased {
+		t.Fatalf("a release got the response %+v", r)
+	}
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
 	d.awaitLog(t, "the journal can be written again")
 	d.process.Signal(syscall.SIGKILL)
 	d.waitForExit(t)
-	assertAllHeld(t, startProcess(t, vars...), granted)
+	d = startProcess(t, vars...)
+	assertAllHeld(t, d, granted)
+	harness.Dial(t, d.nativeAddr, "").MustAcquire(string(released), time.Minute)
+}
+
+// A peak ends at a limit, at which the node still extends, restarts and releases.
+func TestPeakOfLocksLeavesRoomOnTheDisk(t *testing.T) {
+	t.Parallel()
+	vars := []string{"HOLDFAST_DATA_DIR=" + filepath.Join(mountSmallDisk(t, "256k"), "data")}
+	d := startProcess(t, vars...)
+	c, granted := harness.Dial(t, d.nativeAddr, ""), map[string]uint64{}
+	for {
+		key := fmt.Sprintf("%01000d", len(granted))
+		r := c.Do(harness.Try(key, time.Hour))
+		if r.Status == wire.StatusGranted {
+			granted[key] = r.Token
+			continue
+		}
+		if r.Code != wire.CodeLimit || len(granted) < 64 {
+			t.Fatalf("after %d KB of locks, an acquire got %+v", len(granted), r)
+		}
+		break
+	}
+	if status, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?lease=30&key=other"); status != http.StatusTooManyRequests || !strings.Contains(body, `"limit":"disk"`) {
+		t.Errorf("HTTP responded with %d %s", status, body)
+	}
+	for range 3 {
+		for key, token := range granted {
+			if r := c.Do(extension(key, token)); r.Status != wire.StatusExtended {
+				t.Fatalf("an extension got %+v", r)
+			}
+		}
+	}
+	d.process.Kill()
+	d = startProcess(t, vars...)
+	c = harness.Dial(t, d.nativeAddr, "")
+	for key, token := range granted {
+		if r := c.Do(wire.Request{Op: wire.OpRelease, Key: []byte(key), Token: token}); r.Status != wire.StatusReleased {
+			t.Fatalf("a release got %+v", r)
+		}
+	}
+	c.MustAcquire("after", time.Minute)
 }
 
 // The journal of a node with few locks is compacted before it has filled the disk.

@@ -108,7 +108,7 @@ func TestEveryLimit(t *testing.T) {
 	if cases := slices.Sorted(maps.Keys(limitCases)); !slices.Equal(slices.Sorted(slices.Values(all)), cases) {
 		t.Fatalf("the limits are %v, and there are cases for %v", all, cases)
 	}
-	labels := []string{"holders", "pipelined", "prefixes", "views"} // limits without a setting: see TestMaxHoldersPerKey and package web
+	labels := []string{"disk", "holders", "pipelined", "prefixes", "views"} // limits without a setting: see fulldisk_linux_test.go, TestMaxHoldersPerKey and package web
 	for _, name := range all {
 		c := limitCases[name]
 		labels = append(labels, c.metricLabel)

@@ -16,6 +16,7 @@ func (t *Table) Adopt(other *Table) {
 	other.sessions = t.sessions
 	other.tokenCounter = max(other.tokenCounter, t.tokenCounter)
 	other.clockLimit = t.clockLimit
+	other.diskLimit = t.diskLimit
 	other.attempts = t.attempts
 	other.holdTimes = t.holdTimes
 	other.lastSplitID = t.lastSplitID

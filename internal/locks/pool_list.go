@@ -92,6 +92,8 @@ func (t *Table) planAdd(now Time, c *Command, p *pool, change *ListChange) (Code
 		return LimitResources, fmt.Sprintf("resources: the pool would have %d; the maximum is %d", total, MaxResources)
 	case t.origins.bytes+t.weightBytes+t.resourceBytes+growth > t.cfg.MaxOwnerBytes:
 		return LimitOwnerBytes, ""
+	case t.exceedsDiskLimit(growth):
+		return LimitDisk, ""
 	case len(p.resources) == 0 && t.checkKeyLimits(len(c.Key)) != 0:
 		return t.checkKeyLimits(len(c.Key)), ""
 	}

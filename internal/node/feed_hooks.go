@@ -144,6 +144,7 @@ func (n *Node) feedWaitLocked(key, owner, pattern []byte, id uint64, outcome loc
 var isLimitCode = [256]bool{
 	locks.LimitKeys: true, locks.LimitKeyBytes: true, locks.LimitWaiters: true, locks.LimitKeyWaiters: true,
 	locks.LimitHolders: true, locks.LimitPending: true, locks.LimitRequests: true, locks.LimitAllHolders: true, locks.LimitOwnerBytes: true,
+	locks.LimitDisk: true,
 }
 
 // feedReplyLocked reports a request that was refused for a limit.

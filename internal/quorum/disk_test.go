@@ -40,3 +40,15 @@ func TestInfoWithoutAWriteTimeIsAccepted(t *testing.T) {
 		t.Errorf("the sender's disk is %q", disk)
 	}
 }
+
+func TestSmallDiskOfAFollowerShortensTheLog(t *testing.T) {
+	c := servingCluster(t)
+	const room = 2000
+	c.nodes[2].SetNotice(replica.Notice{Room: replica.DiskRoom{StateBytes: room}})
+	for range 50 {
+		c.nodes[0].replicateEvent()
+	}
+	if size := c.nodes[2].Quorum().LogBytes; size > 2*room {
+		t.Errorf("the log has %d bytes", size)
+	}
+}

@@ -21,6 +21,19 @@ func (e *Engine) checkDiskHealth() {
 
 func (e *Engine) hasSlowDisk() bool { return e.diskMeter.IsSlow(e.now) }
 
+// isDiskProvenSound reports whether this node's disk is no reason against a failback.
+func (e *Engine) isDiskProvenSound() bool {
+	return !e.mesh.HasFullDisk() && e.diskMeter.IsProvenSound(e.now)
+}
+
+// DiskLimit means the same as the method of replica.Machine.
+func (e *Engine) DiskLimit(stateBytes int64) replica.DiskLimit { return e.mesh.DiskLimit(stateBytes) }
+
+// StandbyWithRoom means the same as the method of replica.Machine.
+func (e *Engine) StandbyWithRoom(stateBytes int64) replica.Rank {
+	return e.mesh.StandbyWithRoom(stateBytes)
+}
+
 func diskHealthOf(slow bool) replica.DiskHealth {
 	if slow {
 		return replica.DiskSlow

@@ -34,7 +34,7 @@ type Config struct {
 	// so the node joins only a cluster that has a log.
 	WasMember bool
 
-	// CheckpointBytes is the minimum growth of the log between two checkpoints. 0 = 16 MiB.
+	// CheckpointBytes is the minimum growth of the log between two checkpoints, if the disks have room. 0 = 16 MiB.
 	CheckpointBytes int
 
 	// BatchBytes is the size of unproposed events at which requests wait. 0 = 1 MiB.

@@ -113,8 +113,16 @@ func TestMessagesRoundTrip(t *testing.T) {
 			if err != nil || !reflect.DeepEqual(more, want) {
 				t.Fatalf("kind %d with unknown fields at its end: %v, %+v", k, err, more)
 			}
+			oldLen := len(b)
+			if h, ok := want.(*Heartbeat); ok { // 0.4.0 sends nothing about its disk space
+				oldLen -= 2 + len(h.Notice.FullDisk) + 8 + 1
+				h.Notice.FullDisk, h.Notice.Room = "", DiskRoom{}
+			}
+			if old, err := DecodeMessage(b[:oldLen]); err != nil || !reflect.DeepEqual(old, want) {
+				t.Fatalf("kind %d as 0.4.0 sends it: %v, %+v", k, err, old)
+			}
 			for cut := range len(b) {
-				if m, err := DecodeMessage(b[:cut]); err == nil {
+				if m, err := DecodeMessage(b[:cut]); err == nil && cut != oldLen {
 					t.Fatalf("kind %d cut to %d of %d bytes was read as %+v", k, cut, len(b), m)
 				}
 			}

@@ -86,7 +86,7 @@ type (
 	// node.
 	SwitchoverRequested struct {
 		To  Rank // Nobody selects the best candidate
-		Why Why  // WhyUnreachable, or 0 for WhyOperator
+		Why Why  // WhyUnreachable, WhyDiskFull, or 0 for WhyOperator
 	}
 
 	// Journaled reports that the state up to Position is durable. It is fed only if replies

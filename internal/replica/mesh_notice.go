@@ -7,10 +7,11 @@ import (
 )
 
 // Notice is what a node tells its peers so that they can show it to operators. No election or
-// replication depends on it; only the choice of a switchover's target does.
+// replication depends on it; only switchovers and the disk limit do.
 type Notice struct {
 	membership.Report
 	Auth []AuthDigest // one for each of its cluster secrets
+	Room DiskRoom
 }
 
 // AuthDigest summarizes which clients a node admits. It is keyed with a cluster secret, so only

@@ -43,7 +43,7 @@ func (m *Machine) hasSlowDisk(r Rank) bool { return m.peers[r].heartbeat.Disk ==
 
 // isDiskProvenSound reports whether this node's disk is no reason against a failback.
 func (m *Machine) isDiskProvenSound() bool {
-	return !m.disk.sampled || m.disk.meter.IsProvenSound(m.now)
+	return !m.HasFullDisk() && (!m.disk.sampled || m.disk.meter.IsProvenSound(m.now))
 }
 
 // shouldLeaveSlowDisk reports whether the active node's writes have been slow for more than a brief

@@ -40,7 +40,7 @@ type Condition struct {
 // explanation of a failed check.
 var Conditions = []*Condition{
 	Unreachable, Refused, Silent, Stopping, NoQuorum, Ineligible, Frozen, BesideRefused, InMinority, JournalFailing, Full,
-	SlowDisk, SlowJournal, NotVoter, OutOfSync, CutOff, WrongAddress, RetiredSecret, ReloadFailed, RestartNeeded,
+	DiskLimit, FullDisk, SlowDisk, SlowJournal, NotVoter, OutOfSync, CutOff, WrongAddress, RetiredSecret, ReloadFailed, RestartNeeded,
 	AuthDiffers, NativePortClosed, HTTPPortClosed, BadCertificate,
 }
 
@@ -125,6 +125,23 @@ var (
 		describe: func(_ *Cluster, n Node) string {
 			return when(n.Active && n.KeyLimit != "", "refuses new keys at the limit of "+n.KeyLimit)
 		},
+	}
+	// DiskLimit is Full for the limit that follows the free space.
+	DiskLimit = &Condition{
+		Name: "disk limit", Fails: Healthy,
+		Advice: "release locks, or free or add space on that disk",
+		describe: func(_ *Cluster, n Node) string {
+			return when(n.Active && n.FullDisk != "", "refuses new keys and waiters, because the disk of "+n.FullDisk+" has no room for more locks")
+		},
+	}
+	// FullDisk does not fail Takeover, because the node would still extend and release.
+	FullDisk = &Condition{
+		Name: "full disk", Fails: Healthy,
+		Advice: "free or add space on the disk of its data directory",
+		describe: func(_ *Cluster, n Node) string {
+			return when(!n.Active && n.FullDisk != "", "has no room for more locks on its disk")
+		},
+		plural: "have no room for more locks on their disks",
 	}
 	// SlowDisk fails Takeover because every response would wait for that disk. It often recovers by itself.
 	SlowDisk = &Condition{

@@ -53,6 +53,7 @@ type Report struct {
 	ReloadFailed   bool     `json:"reload_failed,omitempty"`   // it has refused the current contents of its files
 	RestartNeeded  bool     `json:"restart_needed,omitempty"`  // a reload could not apply changed credentials; excludes ReloadFailed
 	KeyLimit       string   `json:"key_limit,omitempty"`       // the setting whose limit leaves no room for a new key
+	FullDisk       string   `json:"full_disk,omitempty"`       // the node whose disk has no room for more locks; a standby names only itself
 	WrongAddresses []string `json:"wrong_addresses,omitempty"` // linked peers that it does not reach at their listed address
 	WaitingFor     string   `json:"waiting_for,omitempty"`     // why it holds all requests back, although it is active
 }

@@ -65,7 +65,7 @@ var tableLimitLabels = map[locks.Code]string{
 	locks.LimitKeys: "keys", locks.LimitKeyBytes: "key_bytes", locks.LimitWaiters: "waiters",
 	locks.LimitKeyWaiters: "waiters_per_key", locks.LimitHolders: "holders", locks.LimitPending: "pending",
 	locks.LimitRequests: "requests_per_address", locks.BadLease: "lease",
-	locks.LimitAllHolders: "all_holders", locks.LimitOwnerBytes: "owner_bytes",
+	locks.LimitAllHolders: "all_holders", locks.LimitOwnerBytes: "owner_bytes", locks.LimitDisk: "disk",
 }
 
 // transportLimitLabels does the same for limits that the transports enforce. The limit on pending

@@ -10,6 +10,9 @@
 // file is complete and fsynced, it is renamed over the old one. So a crash at any time leaves one
 // complete file, and appends do not wait for the snapshot to finish.
 //
+// Only a new file frees space, so the journal never takes the space that one needs: see compaction.go.
+// The Owner must keep its state within Log.Room.
+//
 // A new file is also written at every start and after every error. Nothing is ever appended to a
 // file after a failed write or fsync, because a later fsync may succeed without making the earlier
 // data durable. It overwrites only the journal that this process has read or written: see foreign.go.

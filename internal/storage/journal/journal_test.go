@@ -30,6 +30,7 @@ type fakeOwner struct {
 	state          map[int]int
 	stateAt        map[replica.Position]map[int]int // the state at each position
 	snapshotCursor int
+	padding        int64 // bytes that each key adds to a snapshot
 
 	mu       sync.Mutex // guards the fields below
 	durable  replica.Position
@@ -74,12 +75,15 @@ func (o *fakeOwner) CaptureChunk(first bool) bool {
 	}
 	for range 3 {
 		text += fmt.Sprintf("set %d %d;", o.snapshotCursor, o.state[o.snapshotCursor])
+		text += strings.Repeat(";", int(o.padding))
 		o.snapshotCursor++
 	}
 	o.stateAt[o.position] = maps.Clone(o.state)
 	o.log.AppendChunk(o.now, o.position, nil, []byte(text), first, o.snapshotCursor >= numStateKeys)
 	return true
 }
+
+func (o *fakeOwner) StateBytes() int64 { return 400 + o.padding*(numStateKeys+1) }
 
 func (o *fakeOwner) OnDurable(at replica.Position) {
 	o.mu.Lock()

@@ -1,6 +1,4 @@
 package journal
 
-import "math"
-
-// freeBytes knows no limit, because a node on Windows has no journal.
-func freeBytes(string) int64 { return math.MaxInt64 / 2 }
+// diskSize knows no size, because a node on Windows has no journal.
+func diskSize(string) (total, free int64, ok bool) { return 0, 0, false }

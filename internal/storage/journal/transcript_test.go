@@ -162,6 +162,8 @@ func (s *transcript) Open(name string) (io.ReadCloser, error) { return s.disk.Op
 
 func (s *transcript) Verify(string) error { return nil }
 
+func (s *transcript) StateBytes() int64 { return 0 }
+
 func (s *transcript) Create(name string) (File, error) {
 	if err := s.call("create %s", name); err != nil {
 		return nil, err

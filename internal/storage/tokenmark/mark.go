@@ -30,7 +30,7 @@ var ErrInUse = errors.New("in use by another process")
 type Dir struct {
 	// Immutable after Open.
 	path     string
-	dir      *os.File // kept open, so that no other directory gets its inode number
+	dir      *os.File                            // kept open, so that no other directory gets its inode number
 	openFile func(path string) (*os.File, error) // replaced in tests to simulate a full disk
 
 	mu         sync.Mutex // guards storedMark, and serializes writes

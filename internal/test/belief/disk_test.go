@@ -57,6 +57,7 @@ func (d dataDir) SetJournalAside() (bool, error)       { return false, nil } // 
 func (d dataDir) RefuseRaftLog() error                 { return nil }
 func (d dataDir) MarkRaftLogIncomplete() error         { return nil } // the node exits, which fails the history
 func (d dataDir) CheckRaftLog() error                  { return nil } // nothing is deleted
+func (d dataDir) RaftRoom() replica.DiskRoom           { return replica.DiskRoom{} }
 func (d dataDir) Verify(string) error                  { return nil }
 func (d dataDir) Close() error                         { return nil }
 
