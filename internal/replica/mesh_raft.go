@@ -10,7 +10,9 @@ import (
 type Mesh struct {
 	peerMesh
 
-	reportedState engineState // from the last call of End
+	// From the last call of End.
+	reportedState engineState
+	writeTime     time.Duration
 
 	// The switchover that the active node announced last.
 	announcedSwitchover *Activate
@@ -71,6 +73,8 @@ type Report struct {
 	StateComplete bool
 	Synced        bool
 	Stopping      bool
+
+	WriteTime time.Duration // of this node's disk; heartbeats do not carry it
 }
 
 // End closes silent links and sends the heartbeats that are due.
@@ -78,6 +82,7 @@ func (m *Mesh) End(r Report) {
 	m.pos = r.Position
 	m.stateComplete = r.StateComplete
 	m.stopping = r.Stopping
+	m.writeTime = r.WriteTime
 	m.reportedState = engineState{following: r.Leader, synced: r.Synced && r.Leader != Nobody}
 	m.checkLinks()
 	m.checkLiveness()
@@ -133,7 +138,7 @@ func (m *Mesh) SetRole(to Role, why Why) {
 		return
 	}
 	m.damping.suspended = false
-	isRecent := m.now.Sub(m.announcedAt) < m.cfg.FailureTimeout+3*m.roundTrip() // to catch up, be elected and commit
+	isRecent := m.now.Sub(m.announcedAt) < m.cfg.FailureTimeout+3*(m.roundTrip()+2*m.writeTime) // to catch up, be elected and commit
 	if a := m.announcedSwitchover; to == Active && a != nil && isRecent {
 		why, m.announcedSwitchover = a.Why, nil
 		m.damping.inherit(m.now, a)

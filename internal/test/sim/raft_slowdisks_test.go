@@ -70,6 +70,7 @@ func TestRaftChangesItsLeaderWhileAllDisksAreSlow(t *testing.T) {
 				change(c, leader)
 				next := c.awaitNewLeader(leader, 8*fsync)
 				c.expect(next.node.Status().Quorum.Term == term+1, "it took %d elections, want 1", next.node.Status().Quorum.Term-term)
+				c.expect(next.node.Active().FailbackSuspended == leader.up, "only a switchover must suspend failback")
 				c.expectSlowGrant(next, 3*fsync)
 			})
 		})
