@@ -23,8 +23,11 @@ import (
 	"holdfast/wire"
 )
 
+// earthRoundTrip is the longest round trip for which the defaults must work.
+const earthRoundTrip = 400 * time.Millisecond
+
 var (
-	siteRoundTrip = flag.Duration("round-trip", 400*time.Millisecond, "between the nodes of TestDistantNodes")
+	siteRoundTrip = flag.Duration("round-trip", earthRoundTrip, "between the nodes of TestDistantNodes")
 	siteSuspicion = flag.String("suspicion", "1s", "HOLDFAST_SUSPICION of TestDistantNodes")
 )
 
@@ -143,15 +146,17 @@ func (c *siteCluster) await(what string, done func(active *siteNode) bool) *site
 	return nil
 }
 
-// awaitSettled waits until want is active, and all nodes are in sync and have copied the history.
+// awaitSettled waits until want is active, and all nodes know that, are in sync and have copied the history.
 func (c *siteCluster) awaitSettled(want *siteNode) {
 	c.t.Helper()
+	isUnsettled := func(n *siteNode) bool {
+		_, view := c.request(n, "/v1/cluster", "")
+		_, about := c.request(n, "/v1/node", "")
+		return !c.responds(n, "/readyz") || !strings.Contains(about, `"history_copy":"complete"`) ||
+			!strings.Contains(view, `"active":{"name":"`+want.nodeName) || (n == want && strings.Count(view, `"synced":true`) < len(c.nodes))
+	}
 	c.await(want.nodeName+" to be active with all nodes in sync", func(active *siteNode) bool {
-		_, view := c.request(active, "/v1/cluster", "")
-		return active == want && strings.Count(view, `"synced":true`) == len(c.nodes) && !slices.ContainsFunc(c.nodes, func(n *siteNode) bool {
-			_, about := c.request(n, "/v1/node", "")
-			return !c.responds(n, "/readyz") || !strings.Contains(about, `"history_copy":"complete"`)
-		})
+		return active == want && !slices.ContainsFunc(c.nodes, isUnsettled)
 	})
 }
 
@@ -181,7 +186,9 @@ func TestDistantNodes(t *testing.T) {
 		c.start(c.nodes...)
 		c.awaitSettled(n1)
 		c.mustRun(n3, c.nodes, "Healthy", "status")
-		c.mustRun(n3, c.nodes[1:2], "Healthy", "status")
+		if *siteRoundTrip <= earthRoundTrip { // the CLI learns of a longer one only from the first node that responds
+			c.mustRun(n3, c.nodes[1:2], "Healthy", "status")
+		}
 		c.wantAcquire(n3, http.StatusOK)
 
 		t.Log("switchover")
