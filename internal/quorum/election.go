@@ -22,8 +22,9 @@ type electionState struct {
 	leaderHeardAt    replica.Time // time of the leader's last Raft message; link heartbeats do not count
 	campaignAt       replica.Time // earliest time for the next campaign
 	backoff          time.Duration
-	awaitingVotes    bool // an election has begun since this node last campaigned or had a leader
-	ignoredCampaigns int  // consecutive campaigns while a peer was active
+	yieldUntil       replica.Time // see yieldsToCandidate
+	awaitingVotes    bool         // an election has begun since this node last campaigned or had a leader
+	ignoredCampaigns int          // consecutive campaigns while a peer was active
 
 	// deferredPreVote is the request of a candidate that noticed the leader's loss before this node
 	// did. It is answered when this node notices too, so that the candidate keeps its head start.
@@ -41,6 +42,8 @@ func (e *Engine) observeLeadership(m *pb.Message, commit uint64) {
 			e.forgetLeader()
 		} else if e.softState.Lead != raft.None {
 			e.election.deferredPreVote = m
+		} else if e.rankOf(m.GetFrom()) < e.nodeCfg.Rank && m.GetIndex() >= e.lastIndex() {
+			e.election.yieldUntil = e.now.Add(2 * e.mesh.RoundTrip())
 		}
 	case pb.MsgVote, pb.MsgTimeoutNow:
 		e.awaitVotes()
@@ -52,6 +55,7 @@ func (e *Engine) observeLeadership(m *pb.Message, commit uint64) {
 // votes, and a voter one to hear of the result.
 func (e *Engine) awaitVotes() {
 	e.election.awaitingVotes = true
+	e.election.backoff = 0 // if the vote splits, priorities decide the next one
 	wait := e.mesh.RoundTrip() + 2*e.nodeCfg.Heartbeat + e.jitter(e.nodeCfg.Heartbeat)
 	e.election.campaignAt = max(e.election.campaignAt, e.now.Add(wait))
 }
@@ -69,8 +73,17 @@ func (e *Engine) outranksCandidate(m *pb.Message) bool {
 	}
 	term, err := e.log.Term(e.lastIndex())
 	must(err)
-	early := 0 < e.election.backoff && e.election.backoff < e.nodeCfg.FailureTimeout/2
-	return early && e.nodeCfg.Rank < e.rankOf(m.GetFrom()) && m.GetIndex() == e.lastIndex() && m.GetLogTerm() == term
+	return e.isEarlyCampaign() && e.nodeCfg.Rank < e.rankOf(m.GetFrom()) && m.GetIndex() == e.lastIndex() && m.GetLogTerm() == term
+}
+
+// yieldsToCandidate reports whether m grants this node a pre-vote that it does not use, because a
+// candidate of higher priority is waiting for distant responses. Voters grant pre-votes to both.
+func (e *Engine) yieldsToCandidate(m *pb.Message) bool {
+	return m.GetType() == pb.MsgPreVoteResp && !m.GetReject() && e.now < e.election.yieldUntil && e.isEarlyCampaign()
+}
+
+func (e *Engine) isEarlyCampaign() bool {
+	return 0 < e.election.backoff && e.election.backoff < e.nodeCfg.FailureTimeout/2
 }
 
 // driveElection detects the loss of the leader and campaigns.

@@ -51,6 +51,7 @@ func (d *distantRun) play(event string) {
 		for _, l := range slices.Clone(other.peerConns) {
 			l.reset()
 		}
+		d.run(d.timeouts(1) + d.relinkTime())
 	case "crash":
 		active.crash()
 		d.expectSuccessor(active, replica.WhyFailover)
@@ -73,9 +74,7 @@ func (d *distantRun) upgrade(active *process) {
 func (d *distantRun) upgradeBeforeLinked(active, standby *process) {
 	standby.beginShutdown()
 	d.await(5, "the end of the shutdown", func() bool { return !standby.up })
-	if active.machine != nil {
-		d.run(d.timeouts(1))
-	}
+	d.run(d.timeouts(1))
 	standby.startIfDown()
 	if active.machine != nil { // in Raft mode, a leader of three nodes would leave no majority
 		d.upgrade(active)
@@ -104,11 +103,15 @@ func (d *distantRun) expectUndisturbed(active *process) {
 	}
 }
 
-// expectSuccessor checks that another node takes over, and why.
+// expectSuccessor checks that another node takes over, and why. A failback may follow at once.
 func (d *distantRun) expectSuccessor(old *process, why replica.Why) {
 	d.await(6, "a successor", func() bool { return d.activeNode() != nil && d.activeNode() != old })
-	if next := d.activeNode(); next != nil && next.node.Status().Reason != why.String() {
-		d.checker.fail("n%d is active for the reason %q, want %q", next.rank, next.node.Status().Reason, why)
+	next := d.activeNode()
+	if next == nil {
+		return
+	}
+	if got := next.node.Status().Reason; got != why.String() && (got != replica.WhyFailback.String() || why == replica.WhyOperator) {
+		d.checker.fail("n%d is active for the reason %q, want %q", next.rank, got, why)
 	}
 }
 

@@ -34,6 +34,7 @@ func (w *world) spreadSites(r *rand.Rand, nodes int, roundTrip time.Duration) {
 // drawDistances spreads the nodes over the Earth and, in half of the runs, limits the bandwidth between sites.
 func (w *world) drawDistances(r *rand.Rand, nodes int) {
 	w.spreadSites(r, nodes, min(maxRoundTrip, time.Duration(50+r.IntN(700))*time.Millisecond))
+	w.cfg.FailbackDelay /= 10 // the role may move up one node at a time, and each step doubles the delay
 	if r.IntN(2) == 0 {
 		w.siteBandwidth = 30_000 + r.IntN(100_000)
 		w.queueDelay = time.Duration(1 + r.Int64N(int64(maxQueueDelay)))

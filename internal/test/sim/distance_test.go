@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/quorum"
 	"holdfast/internal/test/harness"
 )
 
@@ -37,12 +38,26 @@ func TestDistanceBeyondTheDefaults(t *testing.T) {
 		s.world.cfg.Ack, s.world.keyUsages, s.checker.forbidsSplitBrain = true, nil, true
 		clear(s.world.clockSkews)
 		c := newRaftCluster(seed, 3)
-		c.raftConfig.BatchBytes = 0
+		c.raftConfig = quorum.Config{}
 		if *singleSeed == seed {
 			s.enableTrace()
 			c.enableTrace()
 		}
 		play(t, seed, s.world, s.world.nodes, &s.trace)
 		play(t, seed, c.world, c.listedNodes(), &c.trace)
+	}
+}
+
+// With two voters at each of two sites, a candidate needs a distant vote, and each site has a candidate.
+func TestDistantVotersDoNotSplitTheVote(t *testing.T) {
+	for seed := uint64(1); seed <= 8; seed++ {
+		c := newRaftCluster(seed, 5)
+		c.setLatencies(10*time.Millisecond, 10*time.Millisecond)
+		copy(c.sites[:], []time.Duration{maxRoundTrip / 4, 0, maxRoundTrip / 2, maxRoundTrip / 2, 0})
+		leader := c.awaitHealthy()
+		leader.crash()
+		if c.awaitNewLeader(leader, 5*maxRoundTrip); c.checker.violation != "" {
+			t.Fatalf("seed %d (distant): %s", seed, c.checker.violation)
+		}
 	}
 }

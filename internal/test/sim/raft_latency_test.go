@@ -66,6 +66,21 @@ var raftLatencyScenarios = map[string]func(*raftCluster){
 		c.setLatencies(20*time.Millisecond, 400*time.Microsecond)
 		c.expectLatency(c.awaitHealthy(), time.Second, 25*time.Millisecond)
 	},
+	"a checkpoint leaves a distant follower the entries that are on their way": func(c *raftCluster) {
+		c.setLatencies(time.Millisecond, 400*time.Microsecond)
+		c.raftConfig.CheckpointBytes, c.chunkSize, c.checker.verbose = 256<<10, 1000, false
+		c.sites[2] = maxRoundTrip / 2
+		leader := c.awaitHealthy()
+		c.run(2 * time.Second)
+		replays, base := c.nodes[2].node.Status().Quorum.Replays, c.disks[0].stored.Snapshot.GetIndex()
+		for range 1000 {
+			c.submitBacklog(leader, 1, time.Millisecond)
+			c.run(2 * time.Millisecond)
+		}
+		c.run(time.Second)
+		c.expect(c.disks[0].stored.Snapshot.GetIndex() > base, "no checkpoint completed")
+		c.expect(c.nodes[2].node.Status().Quorum.Replays == replays, "n2 had to rebuild its table")
+	},
 	"a fast network has one entry in flight, until the near follower dies or its disk is slow": func(c *raftCluster) {
 		c.setLatencies(100*time.Microsecond, 200*time.Microsecond)
 		c.extraLatency[[2]int{0, 2}] = 20 * time.Millisecond

@@ -78,7 +78,7 @@ func runRaftSimulation(seed uint64, verbose bool) (c *raftCluster) {
 		c.drawDistances(c.rand, c.size)
 	}
 	if seed%11 == distantProfileRemainder {
-		c.raftConfig.BatchBytes = 0 // the default, because small batches limit the bytes per round trip
+		c.raftConfig = quorum.Config{} // tiny batches and checkpoints would not last for a round trip
 	}
 	c.startAll()
 	c.startClients()
