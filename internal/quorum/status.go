@@ -38,7 +38,9 @@ func (e *Engine) Status() replica.Status {
 	if e.epoch.active {
 		e.raft.WithProgress(func(id uint64, _ raft.ProgressType, progress tracker.Progress) {
 			if i := slices.IndexFunc(s.Peers, func(p replica.PeerStatus) bool { return p.Rank == e.rankOf(id) }); i >= 0 {
-				s.Peers[i].Lag = e.batchAge(progress.Match + 1)
+				p := &s.Peers[i]
+				p.Lag = e.batchAge(progress.Match + 1)
+				p.Synced = p.Synced && p.Lag <= e.nodeCfg.FailureTimeout // a follower sees only how far it is behind the commits
 			}
 		})
 	}

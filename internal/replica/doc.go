@@ -82,6 +82,8 @@
 //	Receiving the stream and snapshots                     follow.go
 //	Sending the stream, snapshots and offered states       stream.go
 //	Acknowledgements, the gate, trimming tombstones        gate.go
+//	Lag, and which standbys count as in sync               lag.go
+//	Slowing clients that outrun the links                  backpressure.go
 //	Async replies that wait for a write to the link        flush.go
 //	Switchover on the active node                          switchover.go
 //	Switchover on the target                               switchover_target.go

@@ -26,6 +26,7 @@ type followState struct {
 	fetchUpTo     Position // with isFetch, the position that the source had reported
 	acked         Position // with Config.Journal, the last position acknowledged
 	retryAt       Time     // in phaseIdle, when to send the next Follow
+	progress      followerProgress
 }
 
 func (f *followState) isSynced() bool {

@@ -66,6 +66,19 @@ var raftLatencyScenarios = map[string]func(*raftCluster){
 		c.setLatencies(20*time.Millisecond, 400*time.Microsecond)
 		c.expectLatency(c.awaitHealthy(), time.Second, 25*time.Millisecond)
 	},
+	"a follower that holds up the commits is not in sync": func(c *raftCluster) {
+		c.setLatencies(time.Millisecond, time.Millisecond)
+		leader := c.awaitHealthy()
+		c.sites[1], c.siteBandwidth, c.queueDelay = time.Millisecond, 2000, 100*time.Millisecond
+		c.nodes[2].crash()
+		for range 40 {
+			c.submitBacklog(leader, 1, time.Minute)
+			c.run(5 * time.Millisecond)
+		}
+		c.run(1500 * time.Millisecond)
+		c.expect(!leader.node.Members()[1].Synced, "n1 counts as in sync with a lag of %v", leader.node.Members()[1].Lag)
+		c.waitFor(10*time.Second, "n1 to be in sync", func() bool { return leader.node.Members()[1].Synced })
+	},
 	"a checkpoint leaves a distant follower the entries that are on their way": func(c *raftCluster) {
 		c.setLatencies(time.Millisecond, 400*time.Microsecond)
 		c.raftConfig.CheckpointBytes, c.chunkSize, c.checker.verbose = 256<<10, 1000, false
