@@ -24,6 +24,9 @@ func (c *Cluster) CheckStop(name string) (remaining []string, err error) {
 		return nil, fmt.Errorf("%s: %s", failures[0], failures[0].Advice)
 	}
 	remaining, problems := c.healthyWithout(name)
+	if lagging := c.laggingLastStandby(name); lagging != "" && len(remaining) > 0 {
+		return nil, fmt.Errorf("%s is not in sync, and would be the only standby: wait until it has caught up", lagging)
+	}
 	if len(remaining) >= c.needed(name) {
 		return remaining, nil
 	}
@@ -35,6 +38,18 @@ func (c *Cluster) CheckStop(name string) (remaining []string, err error) {
 		reason += ": " + strings.Join(problems, "; ")
 	}
 	return nil, errors.New(reason)
+}
+
+// laggingLastStandby returns a standby whose backlog responses would have to wait for once the named
+// node has stopped, because no standby in sync would be left. It returns "" if there is none.
+func (c *Cluster) laggingLastStandby(name string) string {
+	isEligible := func(n Node) bool { return n.Alive && !n.Stopping && !n.JournalFailing && n.Name != name }
+	inSync := c.names(func(n Node) bool { return isEligible(n) && n.InSync })
+	lagging := c.names(func(n Node) bool { return isEligible(n) && !n.InSync })
+	if stopping := c.node(name); c.Raft || !stopping.Alive || !stopping.InSync || len(inSync) > 1 || len(lagging) == 0 {
+		return ""
+	}
+	return lagging[0]
 }
 
 // PartitionCaveat completes a statement about a node for which MayServeUnseen is true.

@@ -24,6 +24,8 @@ func TestCheckStop(t *testing.T) {
 	unchanged := func(*Cluster) {}
 	down := func(c *Cluster) { c.Nodes[2].Alive = false }
 	slow := func(c *Cluster) { c.Nodes[2].SlowDisk = true }
+	const waitsForN2 = "n2 is not in sync, and would be the only standby: wait until it has caught up"
+	lagging := func(c *Cluster) { c.Nodes[2].InSync = false }
 	learner := func(c *Cluster) { c.Members[3].Voter = false }
 	newDisk := func(c *Cluster) { c.Members[2].Alive = false }
 	replacing := func(c *Cluster) { newDisk(c); c.Members = append(c.Members, Member{Name: "n2", Alive: true}) }
@@ -73,6 +75,12 @@ func TestCheckStop(t *testing.T) {
 		{"the active node is enough", priority, 3, down, "n1", "n0"},
 		{"standalone", priority, 1, unchanged, "n0", "no other node could serve"},
 		{"standby out of sync", priority, 2, func(c *Cluster) { c.Nodes[1].InSync = false }, "n0", "no other node could serve: n1 is not in sync"},
+		{"only a lagging standby would remain", priority, 3, lagging, "n1", waitsForN2},
+		{"the successor would have only that", priority, 3, lagging, "n0", waitsForN2},
+		{"the lagging standby", priority, 3, lagging, "n2", "n0 n1"},
+		{"another standby is in sync", priority, 4, lagging, "n1", "n0 n3"},
+		{"both standbys lag", priority, 3, func(c *Cluster) { lagging(c); c.Nodes[1].InSync = false }, "n1", "n0"},
+		{"a failing journal is not awaited", priority, 3, func(c *Cluster) { lagging(c); c.Nodes[2].JournalFailing = true }, "n1", "n0"},
 		{"split brain", priority, 3, func(c *Cluster) { c.Nodes[1].Active = true }, "n2", "more than one node is active: n0, n1"},
 		{"standbys cut off", priority, 3, cutOff, "n0", "n1 cannot reach n2, so both could become active"},
 		{"the only path to a standby", priority, 3, bridged, "n1", "n0 cannot reach n2, so both could become active"},
