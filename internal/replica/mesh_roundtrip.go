@@ -19,7 +19,8 @@ func (t *roundTripMeter) startIfDue(now Time, nonce uint64, interval time.Durati
 	if t.nonce != 0 || now < t.nextAt {
 		return false
 	}
-	t.nonce, t.sentAt, t.nextAt = nonce, now, now.Add(interval)
+	t.nonce, t.sentAt = nonce, now
+	t.nextAt = now.Add(interval)
 	return true
 }
 
