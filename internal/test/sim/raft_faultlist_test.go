@@ -49,6 +49,7 @@ var raftMutations = []mutation{
 
 	// These cost time, not safety.
 	{"a new member gets snapshots that it must reject", "quorum/peers.go", "if !confIncludes(", "if false && !confIncludes(", 100},
+	{"a candidate does not wait for distant votes", "quorum/election.go", "e.mesh.RoundTrip() + 2*e.nodeCfg.Heartbeat", "2*e.nodeCfg.Heartbeat", 300},
 	{"one entry is in flight over long links", "quorum/propose.go", "maxBatchesInFlight = 64", "maxBatchesInFlight = 1", 100},
 	{"the window ignores the loss of a near voter", "quorum/propose.go", "if p.measuredVoters != healthyVoters {", "if false {", 100},
 	{"the window ignores a near voter's slow disk", "quorum/propose.go", "e.healthyVoters()", "e.liveVoters()", 100},
