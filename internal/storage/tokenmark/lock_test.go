@@ -67,3 +67,18 @@ func TestIsLocked(t *testing.T) {
 		})
 	}
 }
+
+func TestMarkIsStoredInANewDirectoryButNotInAnothers(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "data")
+	d, _ := mustOpen(t, path)
+	if err := errors.Join(os.RemoveAll(path), os.Mkdir(path, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	mustStore(t, d, 8)
+	other, _ := mustOpen(t, path)
+	mustStore(t, other, 800)
+	err := d.Store(16)
+	if mark, _ := readMark(filepath.Join(path, markFileName)); err == nil || mark != 800 {
+		t.Errorf("Store returned %v, and the other's mark is now %d", err, mark)
+	}
+}

@@ -81,6 +81,16 @@ func (d *Dir) IsLocked() bool {
 	return true
 }
 
+// isInAnothersDirectory reports whether the path now leads to a directory that another process has used,
+// as on a disk that was mounted late. The mark there may be higher than this one.
+func (d *Dir) isInAnothersDirectory() bool {
+	if isAt(d.dir, d.path) {
+		return false
+	}
+	_, err := os.Lstat(filepath.Join(d.path, lockFileName))
+	return err == nil
+}
+
 // isAt reports whether path leads to the open file f.
 func isAt(f *os.File, path string) bool {
 	open, openErr := f.Stat()
@@ -118,6 +128,9 @@ func (d *Dir) Store(mark uint64) error {
 	defer d.mu.Unlock()
 	if mark <= d.storedMark {
 		return nil
+	}
+	if d.isInAnothersDirectory() {
+		return fmt.Errorf("store token mark: %s is no longer the directory that this node has locked", d.path)
 	}
 	if err := d.replaceMarkFile(encodeMark(mark)); err != nil {
 		return fmt.Errorf("store token mark: %w", err)
