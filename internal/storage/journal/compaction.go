@@ -76,22 +76,29 @@ const (
 	refuseBatch                 // fail, and keep the space for when the state has shrunk
 )
 
-// judgeAppend decides what to do with a batch of that size. If something else has taken the space for a
-// new file, batches may use the rest, as long as the state does not grow.
+// judgeAppend decides what to do with a batch of that size. The file keeps to half of the usable space if
+// it can, because even a small state may grow to its limit before the Owner measures again. If something
+// else has taken the space for a new file, batches may use the rest, as long as the state does not grow.
 func (w *writer) judgeAppend(batchBytes int64) appendVerdict {
 	f, state := w.currentFile, w.owner.StateBytes()
-	needed, roomForCopy := batchBytes, w.freeBytes()
+	roomForCopy := w.freeBytes()
 	if w.nextFile != nil {
-		needed += batchBytes
-		roomForCopy += min(w.nextFile.writtenBytes, state)
+		roomForCopy += w.nextFile.writtenBytes
 	}
+	fileAfter, roomAfter := f.writtenBytes+batchBytes, roomForCopy-batchBytes-allocationBytes
+	isTight := roomAfter < max(state, fileAfter) || w.starvesNext(batchBytes, state)
 	switch {
-	case needed+allocationBytes <= roomForCopy-state:
-		f.stateThatFitted = state
-	case state <= roomForCopy && (w.nextFile != nil || w.isWorthCompacting(f.writtenBytes+batchBytes)):
+	case isTight && state <= roomForCopy && (w.nextFile != nil || w.isWorthCompacting(fileAfter)):
 		return rewriteAtOnce
+	case state <= roomAfter:
+		f.stateThatFitted = state
 	case state > f.stateThatFitted+f.stateThatFitted/tightGrowthDivisor+spaceCheckBytes:
 		return refuseBatch
 	}
 	return appendBatch
+}
+
+// starvesNext reports whether a batch, which goes to both files, leaves the new one too little space.
+func (w *writer) starvesNext(batchBytes, state int64) bool {
+	return w.nextFile != nil && w.freeBytes() < 2*batchBytes+allocationBytes+max(state-w.nextFile.writtenBytes, 0)
 }

@@ -86,6 +86,23 @@ func TestNoTrafficFillsTheDisk(t *testing.T) {
 	}
 }
 
+// The Owner learns of its room only now and then, so a small state may return to its limit at any time.
+func TestSecondPeakFindsRoom(t *testing.T) {
+	for batches := range 10 {
+		w, o, _ := startOnSmallDisk(t, 0)
+		for range batches {
+			w.retryAt = time.Now().Add(time.Hour) // as after a failed compaction
+			o.appendBytes(100_000)
+			finishFile(w)
+		}
+		o.padding = smallDiskBytes / 3 / numStateKeys
+		o.appendBytes(smallDiskBytes / 3)
+		if finishFile(w); o.durable != o.position || len(o.failures) > 0 {
+			t.Errorf("after %d batches: %v", batches, o.failures)
+		}
+	}
+}
+
 // An extension needs no second copy.
 func TestConstantStateUsesTheLastSpace(t *testing.T) {
 	w, o, m := startOnSmallDisk(t, 300_000)

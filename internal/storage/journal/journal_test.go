@@ -75,7 +75,9 @@ func (o *fakeOwner) CaptureChunk(first bool) bool {
 	}
 	for range 3 {
 		text += fmt.Sprintf("set %d %d;", o.snapshotCursor, o.state[o.snapshotCursor])
-		text += strings.Repeat(";", int(o.padding))
+		if o.padding > 0 {
+			text += strings.Repeat("x", int(o.padding)-1) + ";"
+		}
 		o.snapshotCursor++
 	}
 	o.stateAt[o.position] = maps.Clone(o.state)
