@@ -34,8 +34,11 @@ func Each[I, R any](ctx context.Context, items []I, grace time.Duration, try fun
 var lookupIP = net.DefaultResolver.LookupNetIP
 
 // Dial connects to addr. If its host resolves to several nodes, Dial probes each on a separate
-// connection and picks one that passes.
-func Dial(ctx context.Context, addr string, probe func(net.Conn) error) (net.Conn, error) {
+// connection and picks one that passes. limit applies to that search, and again to connecting to its
+// result, because each takes round trips of its own.
+func Dial(parent context.Context, addr string, limit time.Duration, probe func(net.Conn) error) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(parent, limit)
+	defer cancel()
 	var dialer net.Dialer
 	host, port, _ := net.SplitHostPort(addr)
 	ips, _ := lookupIP(ctx, "ip", host) // the dial below reports a lookup failure
@@ -53,7 +56,8 @@ func Dial(ctx context.Context, addr string, probe func(net.Conn) error) (net.Con
 		return target, probe(nc)
 	})
 	if i := slices.Index(errs, nil); i >= 0 {
-		addr = targets[i]
+		dialer.Timeout = limit
+		return dialer.DialContext(parent, "tcp", targets[i])
 	}
 	return dialer.DialContext(ctx, "tcp", addr)
 }

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"testing"
+	"time"
 )
 
 func TestDialSkipsAFrozenAddress(t *testing.T) {
@@ -22,7 +23,7 @@ func TestDialSkipsAFrozenAddress(t *testing.T) {
 	lookupIP = func(context.Context, string, string) ([]netip.Addr, error) {
 		return []netip.Addr{netip.MustParseAddr("127.0.0.2"), netip.MustParseAddr("127.0.0.1")}, nil
 	}
-	nc, err := Dial(t.Context(), frozen.Addr().String(), func(nc net.Conn) error {
+	nc, err := Dial(t.Context(), frozen.Addr().String(), time.Minute, func(nc net.Conn) error {
 		io.WriteString(nc, "HEAD / HTTP/1.0\r\n\r\n")
 		_, err := nc.Read(make([]byte, 1))
 		return err

@@ -19,12 +19,13 @@ func (c *Client) dial(ctx context.Context, network, addr string) (net.Conn, erro
 	if cfg.Route.Proxy.isUsedFor(u) {
 		return cfg.Route.Proxy.Dial(ctx, u)
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.AtDistance(dialTimeout))
-	defer cancel()
+	limit := c.AtDistance(dialTimeout)
 	if cfg.Dial != nil {
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
 		return cfg.Dial(ctx, network, addr)
 	}
-	return fanout.Dial(ctx, addr, func(nc net.Conn) error {
+	return fanout.Dial(ctx, addr, limit, func(nc net.Conn) error {
 		if u.Scheme == "https" {
 			secure := cmp.Or(cfg.TLS.Config, &tls.Config{}).Clone()
 			secure.ServerName = cmp.Or(secure.ServerName, u.Hostname())

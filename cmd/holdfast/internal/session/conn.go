@@ -66,7 +66,7 @@ func Dial(ctx context.Context, addr string, cfg Config) (*Conn, error) {
 	dial := cfg.Dial
 	if dial == nil {
 		dial = func(ctx context.Context, _, addr string) (net.Conn, error) {
-			return fanout.Dial(ctx, addr, func(nc net.Conn) error {
+			return fanout.Dial(ctx, addr, cfg.Timeout, func(nc net.Conn) error {
 				_, err := establish(ctx, nc, addr, cfg)
 				return err
 			})

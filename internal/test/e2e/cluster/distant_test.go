@@ -219,7 +219,7 @@ func TestDistantNodes(t *testing.T) {
 	})
 }
 
-// churn acquires count long keys at n, and releases every second one.
+// churn acquires count long keys at n, and releases all but every eighth.
 func (c *siteCluster) churn(n *siteNode, count int) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), siteTimeout)
@@ -243,7 +243,7 @@ func (c *siteCluster) churn(n *siteNode, count int) {
 		if err != nil || grant.Token == 0 {
 			c.t.Fatalf("acquire %d: status %c, %v", i, grant.Status, err)
 		}
-		if i%2 == 1 {
+		if i%8 != 0 {
 			responses[i], _ = p.Send(harness.Release(key(i), grant.Token))
 		}
 	}
@@ -272,7 +272,7 @@ func TestSlowLinkWithDeepQueue(t *testing.T) {
 		const count = 8000
 		catchUp := func(what string) {
 			t.Helper()
-			c.await(what, func(*siteNode) bool { return c.heldAt(n3) == count/2 })
+			c.await(what, func(*siteNode) bool { return c.heldAt(n3) == count/8 })
 			c.awaitSettled(n1)
 			wait := n3.takeLongestWait()
 			t.Logf("%s: packets waited up to %v", what, wait)
@@ -281,7 +281,7 @@ func TestSlowLinkWithDeepQueue(t *testing.T) {
 			}
 		}
 		c.churn(n1, count)
-		c.await("n3 to have more keys than remain held", func(*siteNode) bool { return c.heldAt(n3) > count/2 })
+		c.await("n3 to have more keys than remain held", func(*siteNode) bool { return c.heldAt(n3) > count/8 })
 		catchUp("the backlog")
 		n3.Kill()
 		c.start(n3)
