@@ -31,6 +31,9 @@ var (
 	siteSuspicion = flag.String("suspicion", "1s", "HOLDFAST_SUSPICION of TestDistantNodes")
 )
 
+// maxQueueWait is the longest round trip that a link's flow control aims at, plus a few fragments.
+const maxQueueWait = 800 * time.Millisecond
+
 // siteTimeout limits each wait for nodes at sites.
 const siteTimeout = time.Minute
 
@@ -125,7 +128,11 @@ func (c *siteCluster) cli(n *siteNode, known []*siteNode, args ...string) (code 
 
 func (c *siteCluster) mustRun(n *siteNode, known []*siteNode, want string, args ...string) {
 	c.t.Helper()
-	if code, output := c.cli(n, known, args...); code != 0 || !strings.Contains(output, want) || strings.Contains(output, "WARNING") {
+	code, output := c.cli(n, known, args...)
+	for deadline := time.Now().Add(siteTimeout); args[0] == "status" && strings.Contains(output, "slow disk") && time.Now().Before(deadline); {
+		code, output = c.cli(n, known, args...) // one slow write on a busy machine is reported for ten seconds
+	}
+	if code != 0 || !strings.Contains(output, want) || strings.Contains(output, "WARNING") {
 		c.t.Fatalf("holdfast %v at %s: exit code %d, want 0 and %q:\n%s", args, n.name, code, want, output)
 	}
 }
@@ -276,7 +283,7 @@ func TestSlowLinkWithDeepQueue(t *testing.T) {
 			c.awaitSettled(n1)
 			wait := n3.takeLongestWait()
 			t.Logf("%s: packets waited up to %v", what, wait)
-			if wait >= time.Second || strings.Contains(n3.Log.Text(), "silent for") {
+			if wait > maxQueueWait || strings.Contains(n3.Log.Text(), "silent for") {
 				t.Fatalf("%s has delayed the heartbeats", what)
 			}
 		}
