@@ -4,12 +4,13 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/base/membership"
 	"holdfast/internal/replica"
 )
 
 func (n *testNode) reportWrongAddresses(names ...string) {
-	n.SetNotice(replica.Notice{Report: membership.Report{WrongAddresses: names}})
+	var notice replica.Notice
+	notice.WrongAddresses = names
+	n.SetNotice(notice)
 }
 
 func (c *cluster) wantServing(rank int) {
