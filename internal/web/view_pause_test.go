@@ -31,7 +31,7 @@ func newResumedNode(t *testing.T) *node.Node {
 	var timer sync.WaitGroup
 	timer.Go(func() { n.Run(ctx) })
 	t.Cleanup(func() { cancel(); timer.Wait() })
-	time.Sleep(2 * m.StartGrace)
+	time.Sleep(10 * time.Second) // it gives up on n2, and becomes active
 	n.Step(replica.LinkUp{Link: 1})
 	hello := &replica.Hello{Name: "n2", Rank: 1, Incarnation: 2, Names: m.Names, Wall: time.Now().UnixMilli(), MaxVersion: replica.ClusterVersion(locks.MaxVersion)}
 	n.Step(replica.Received{Link: 1, Data: replica.AppendMessage(nil, hello)})

@@ -200,7 +200,7 @@ func TestChangeOfRole(t *testing.T) {
 	b := newTestNode(t, withSilentPeer)
 	b.Connect(droppingLinks{})
 	before := b.scrape(t)
-	b.advance(replica.DefaultConfig().StartGrace + time.Second)
+	b.advance(replica.DefaultConfig().StartGrace + 5*time.Second) // no dial fails, so the peer may only be distant
 	after := b.scrape(t)
 	var changes float64
 	for series, v := range after {
