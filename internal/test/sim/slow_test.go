@@ -72,6 +72,7 @@ func TestSlowDisk(t *testing.T) {
 		"also after a switchover":               "2; disk 0 4s; load 1200ms; active 1; held 5s",
 		"also after a failover":                 "3; disk 1 4s; load 700ms; kill 0; run 50ms; held 5s",
 		"but not long after it was down":        "2; crash 1; grant; disk 1 4s; start 1; run 2500ms; grant",
+		"nor after it has lost its journal":     "2; crash 1; grant; wipe 1; disk 1 4s; start 1; run 2500ms; grant",
 	})
 }
 
