@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -48,6 +49,23 @@ func TestBacklogDoesNotFillTheQueue(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The first message that starts a pacing delay may find the window full, as at the end of a backlog.
+func TestPacedMessageWaitsForTheWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newLinkedPair(t, 20*ms, mbit)
+		paced := bulkSend(1, &replica.Lost{ID: 7})
+		paced.Throttle = true
+		for _, send := range []replica.Send{bulkSend(1, chunkMessage(1, minWindowBytes-100)), bulkSend(1, chunkMessage(1, 100)), paced} {
+			p.sender.node.transport.Push(send)
+			synctest.Wait()
+		}
+		time.Sleep(time.Second)
+		if !slices.Contains(p.receiver.node.owner.takeInputs(), "received 1: 7") {
+			t.Error("the message has not arrived")
+		}
+	})
 }
 
 // The window that suited a fast path does not outlast an idle period, and the shortest round trip does

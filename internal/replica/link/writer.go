@@ -94,22 +94,12 @@ func (p *pacer) delayNext(pause time.Duration) {
 	}
 }
 
-// isDue reports whether the next message may be sent. If not, it arms the timer for wait.
+// isDue reports whether the next message may be sent.
 func (p *pacer) isDue() bool {
-	if p.notBefore.IsZero() {
-		return true
-	}
-	left := time.Until(p.notBefore)
-	if left <= 0 {
+	if !p.notBefore.IsZero() && time.Until(p.notBefore) <= 0 {
 		p.notBefore = time.Time{}
-		return true
 	}
-	if p.timer == nil {
-		p.timer = time.NewTimer(left)
-	} else {
-		p.timer.Reset(left)
-	}
-	return false
+	return p.notBefore.IsZero()
 }
 
 // wait blocks until wake is signaled or the delay expires.
@@ -117,6 +107,11 @@ func (p *pacer) wait(wake <-chan struct{}) {
 	if p.notBefore.IsZero() {
 		<-wake
 		return
+	}
+	if left := time.Until(p.notBefore); p.timer == nil {
+		p.timer = time.NewTimer(left)
+	} else {
+		p.timer.Reset(left)
 	}
 	select {
 	case <-wake:
