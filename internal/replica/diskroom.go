@@ -13,15 +13,15 @@ import (
 // nothing, or runs a release that does not say.
 type DiskRoom struct {
 	StateBytes int64 // the size of a snapshot up to which the node can still write another
-	Crowded    bool  // other files take nearly the whole disk
+	Crowded    bool  // other files have filled the disk
 }
 
 // overshootDivisor gives the fraction by which the state can pass a limit that the active node enforces.
 const overshootDivisor = 8
 
-// isFilledByOthers reports whether something other than the state's growth has used up the room. If
+// IsFilledByOthers reports whether something other than the state's growth has used up the room. If
 // that was sudden, the state is now far beyond the limit. If it was gradual, the disk becomes crowded.
-func (r DiskRoom) isFilledByOthers(stateBytes int64) bool {
+func (r DiskRoom) IsFilledByOthers(stateBytes int64) bool {
 	return r.Crowded || stateBytes-r.StateBytes > r.StateBytes/overshootDivisor
 }
 
@@ -46,7 +46,7 @@ func diskLimitOf(rooms []memberRoom, nodes int, active Rank, stateBytes int64) D
 	mayPassOver := max((nodes-1)/2, 1)
 	for _, r := range rooms {
 		switch {
-		case r.rank == active || !r.isFilledByOthers(stateBytes) || (r.alive && mayPassOver == 0):
+		case r.rank == active || !r.IsFilledByOthers(stateBytes) || (r.alive && mayPassOver == 0):
 			return DiskLimit{r.StateBytes, r.rank}
 		case r.alive:
 			mayPassOver--

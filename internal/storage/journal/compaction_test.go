@@ -145,3 +145,21 @@ func TestMaxStateBytes(t *testing.T) {
 		}
 	}
 }
+
+func TestCrowdedDisk(t *testing.T) {
+	for name, c := range map[string]struct {
+		free, records, state int64
+		want                 bool
+	}{
+		"at the limit":                        {550, 450, 400, false},
+		"slightly beyond it":                  {520, 480, 440, false},
+		"a journal that is mostly dead":       {100, 900, 20, false},
+		"other files take nine tenths":        {80, 10, 5, true},
+		"they take all beside a dead journal": {0, 400, 20, true},
+	} {
+		room := Space{Total: 1000, Free: c.free, Own: c.records}.journalRoom(c.records, c.state)
+		if room.Crowded != c.want {
+			t.Errorf("%s: got %+v, want Crowded = %v", name, room, c.want)
+		}
+	}
+}

@@ -60,7 +60,15 @@ func (l *Log) Room(stateBytes int64) replica.DiskRoom {
 	if written := l.Counts().Bytes; written > 0 {
 		recordBytes = min(recordBytes, written) // a new file can have the space of the zeros
 	}
-	return space.Room(maxStateBytes(space.Usable(), recordBytes, stateBytes))
+	return space.journalRoom(recordBytes, stateBytes)
+}
+
+// journalRoom judges here whether other files have filled the disk. The room of a full disk follows the
+// state's size, so the active node, which compares it with a later size, could take it for a real limit.
+func (s Space) journalRoom(recordBytes, stateBytes int64) replica.DiskRoom {
+	room := s.Room(maxStateBytes(s.Usable(), recordBytes, stateBytes))
+	room.Crowded = room.IsFilledByOthers(stateBytes)
+	return room
 }
 
 // maxStateBytes returns the size up to which a state can grow, so that a new file still fits beside the
