@@ -24,6 +24,7 @@ type diskRoomState struct {
 func (n *Node) SetDiskRoom(room replica.DiskRoom) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	room.Crowded = room.IsFilledByOthers(n.table.StoredBytes()) // this may be the node's last report
 	n.diskRoom.own = room
 	n.publishNoticeLocked()
 	n.updateDiskLimitLocked()

@@ -71,3 +71,37 @@ func TestActiveNodeLeavesAFilledDiskUntilItHasRoom(t *testing.T) {
 		expectAcquire(t, nodes[0], "b", locks.Granted, "")
 	})
 }
+
+// A Raft node exits on a full disk, so its last report must not become a limit when the state shrinks.
+func TestFilledStandbyDiskIsIgnoredUntilItsNextReport(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		nodes, _ := startPair(t, nil)
+		s := nodes[0].Open(locks.Origin{}, new(recordingSink))
+		defer s.Close()
+		acquire := func(keys string, lease time.Duration) {
+			for _, key := range keys {
+				s.Do([]locks.Command{acquireCommand(string(key), 1, lease)})
+			}
+			time.Sleep(time.Second)
+		}
+		acquire("stuvwxyz", 3*time.Second)
+		nodes[1].SetDiskRoom(replica.DiskRoom{StateBytes: 400}) // for five keys
+		time.Sleep(5 * time.Second)
+		acquire("abcde", time.Hour)
+		expectAcquire(t, nodes[0], "f", locks.Granted, "n2 has no room for more locks on its disk.")
+	})
+}
+
+func TestActiveNodeStaysIfNoStandbyHasRoom(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		nodes, _ := startPair(t, nil)
+		_, epoch := nodes[0].RoleAndEpoch()
+		nodes[1].SetDiskRoom(filledDisk)
+		time.Sleep(time.Second)
+		nodes[0].SetDiskRoom(filledDisk)
+		time.Sleep(2 * time.Second)
+		if _, later := nodes[0].RoleAndEpoch(); later != epoch {
+			t.Error("there was a switchover to another full disk")
+		}
+	})
+}
