@@ -136,3 +136,21 @@ func TestOwnJournalIsNeverKept(t *testing.T) {
 	}
 	expectKept(t, dir)
 }
+
+func TestForeignJournalIsLeftAloneOnceTheDirectoryIsNotLocked(t *testing.T) {
+	dir, foreign := t.TempDir(), []byte("the real journal")
+	o := openLocked(t, dir)
+	w := &writer{Log: o.log, owner: o}
+	defer w.close()
+	finishFile(w)
+	o.log.cfg.Disk.(*osDir).isLocked = func() bool { return false }
+	if err := restoreMethods["by a rename"](filepath.Join(dir, journalName), foreign); err != nil {
+		t.Fatal(err)
+	}
+	w.verifiedAt = time.Time{}
+	finishFile(w)
+	if !w.foundForeignFile() || !bytes.Equal(readJournal(t, dir), foreign) {
+		t.Errorf("the foreign journal was not left alone: the writer's error is %v", w.failure)
+	}
+	expectKept(t, dir)
+}
