@@ -3,10 +3,12 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -104,7 +106,8 @@ func TestCheckConfigCreatesNoDefaultDirectory(t *testing.T) {
 	}
 }
 
-func TestNodeStopsAtAForeignJournal(t *testing.T) {
+// The directory is replaced, as by a disk that is mounted late.
+func TestNodeStopsAtAJournalInAnotherDirectory(t *testing.T) {
 	t.Parallel()
 	disk, dir := t.TempDir(), filepath.Join(t.TempDir(), "data")
 	earlier := startProcess(t, "HOLDFAST_DATA_DIR="+disk)
@@ -113,9 +116,11 @@ func TestNodeStopsAtAForeignJournal(t *testing.T) {
 
 	d := startProcess(t, "HOLDFAST_DATA_DIR="+dir)
 	harness.Dial(t, d.nativeAddr, "").MustAcquire("other", time.Hour)
-	if err := os.Rename(filepath.Join(disk, "journal"), filepath.Join(dir, "journal")); err != nil {
+	d.process.Signal(syscall.SIGSTOP) // it must not see the moment without a directory
+	if err := errors.Join(os.Rename(dir, dir+".hidden"), os.Rename(disk, dir)); err != nil {
 		t.Fatal(err)
 	}
+	d.process.Signal(syscall.SIGCONT)
 	if code := d.waitForExit(t); code != exitFailed || !strings.Contains(d.log.Text(), "RequiresMountsFor=") {
 		t.Errorf("exit code %d", code)
 	}

@@ -12,7 +12,7 @@ const repoRoot = "../../../../"
 var smallFiles = []faulty.Edit{
 	{Source: repoRoot + "internal/storage/journal/run.go", Old: "defaultMinGrowthBytes = 64 << 20", New: "defaultMinGrowthBytes = 1 << 10"},
 	{Source: repoRoot + "internal/quorum/engine.go", Old: "cfg.CheckpointBytes, 16<<20", New: "cfg.CheckpointBytes, 1<<10"},
-	{Source: repoRoot + "internal/quorum/store/store.go", Old: "SegmentSizeBytes = 16 << 20", New: "SegmentSizeBytes = 8 << 10"},
+	{Source: repoRoot + "internal/quorum/store/space.go", Old: "SegmentSizeBytes = maxSegmentBytes", New: "SegmentSizeBytes = 8 << 10"},
 }
 
 // withoutFsync is a seeded fault in the journal and in the Raft log.
