@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -69,6 +70,57 @@ func TestEachAddressGetsTheWholeTime(t *testing.T) {
 			}
 		})
 	}
+}
+
+// countedConn is a connection that can only be closed.
+type countedConn struct {
+	net.Conn
+	open *atomic.Int32
+}
+
+func (c countedConn) Close() error {
+	c.open.Add(-1)
+	return nil
+}
+
+// An attempt can succeed while it is being cancelled.
+func TestSurplusConnectionsAreClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var open atomic.Int32
+		dial := dialFunc(func(context.Context, string, string) (net.Conn, error) {
+			time.Sleep(400 * ms)
+			open.Add(1)
+			return countedConn{open: &open}, nil
+		})
+		ips := []netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")}
+		d := newDialerWith(func(ctx context.Context, _ string) (net.Conn, error) { return dial.first(ctx, ips, "7621") })
+		r := d.connectTCP(t.Context())
+		time.Sleep(time.Second)
+		if r.err != nil || open.Load() != 1 {
+			t.Errorf("%d connections are open; error %v", open.Load(), r.err)
+		}
+	})
+}
+
+// The refusal proves that the peer is not running, although the first attempt got no response.
+func TestRefusalOfAShortAttemptIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		d := newDialerWith(func(ctx context.Context, _ string) (net.Conn, error) {
+			if time.Since(began) > 0 {
+				return nil, syscall.ECONNREFUSED
+			}
+			<-ctx.Done()
+			return nil, ctx.Err()
+		})
+		if r := d.connectTCP(t.Context()); !errors.Is(r.err, syscall.ECONNREFUSED) || time.Since(began) != connectRetry {
+			t.Errorf("error %v after %v", r.err, time.Since(began))
+		}
+	})
+}
+
+func newDialerWith(dial func(context.Context, string) (net.Conn, error)) *dialer {
+	return &dialer{transport: &Transport{cfg: Config{Timeout: time.Second, Dial: dial}}}
 }
 
 // The node that has accepted a link verifies the address of a distant peer.

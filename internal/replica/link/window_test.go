@@ -3,6 +3,9 @@ package link
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
+	"net"
 	"net/netip"
 	"slices"
 	"testing"
@@ -87,6 +90,29 @@ func TestWindowFollowsAChangedPath(t *testing.T) {
 	})
 }
 
+// A shaper lets a burst pass at a rate that it does not sustain.
+func TestWindowAtMostDoubles(t *testing.T) {
+	now := time.Now()
+	w := window{sent: minWindowBytes, limit: minWindowBytes, lastSentAt: now}
+	w.adjust(w, 250*ms, now.Add(ms))
+	if w.limit != 2*minWindowBytes {
+		t.Errorf("the limit is %d, want %d", w.limit, 2*minWindowBytes)
+	}
+}
+
+// A link that is closing gets no more echoes, so it must not wait for its window.
+func TestClosingLinkSendsAllQueuedData(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newLinkedPair(t, 20*ms, 100*mbit)
+		p.sender.node.transport.Push(bulkSend(1, chunkMessage(1, maxPullBytes)))
+		p.sender.node.transport.Push(replica.CloseLink{Link: 1})
+		time.Sleep(500 * ms)
+		if !slices.Contains(p.receiver.node.owner.takeInputs(), fmt.Sprintf("received 1: 1 with %d bytes", maxPullBytes)) {
+			t.Error("the data has not arrived")
+		}
+	})
+}
+
 func TestRoundTripIsMeasured(t *testing.T) {
 	for _, want := range []time.Duration{0, 400 * ms} {
 		synctest.Test(t, func(t *testing.T) {
@@ -139,5 +165,32 @@ func TestThrottledWriteEnds(t *testing.T) {
 				t.Errorf("wrote %d bytes with the error %v, want %v", n, err, want)
 			}
 		})
+	}
+}
+
+// connFrom is a connection that only has a remote address.
+type connFrom struct {
+	net.Conn
+	remote string
+}
+
+func (c connFrom) RemoteAddr() net.Addr {
+	return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.remote))
+}
+
+// A third node's slow link does not delay a transfer, unless the address could be that node's.
+func TestThrottleHeedsTheLinkFromTheSameAddress(t *testing.T) {
+	for remote, wantCounted := range map[string][2]int64{"192.0.2.1": {1, 0}, "::ffff:192.0.2.2": {0, 1}, "192.0.2.3": {1, 1}} {
+		tr := &Transport{links: map[replica.LinkID]*conn{}}
+		for id, from := range []string{"192.0.2.1:7621", "192.0.2.2:7621"} {
+			c := &conn{raw: connFrom{remote: from}, flow: newFlowControl(time.Second)}
+			c.flow.markHeartbeat(1, time.Now())
+			tr.links[replica.LinkID(id)] = c
+		}
+		_, err := tr.Throttle(t.Context(), netip.MustParseAddr(remote), io.Discard).Write([]byte{0})
+		counted := [2]int64{tr.links[0].flow.windows[sideTraffic].sent, tr.links[1].flow.windows[sideTraffic].sent}
+		if err != nil || counted != wantCounted {
+			t.Errorf("%s: the links have counted %v bytes, want %v; error %v", remote, counted, wantCounted, err)
+		}
 	}
 }
