@@ -169,3 +169,17 @@ func TestNodeDoesNotListenOnLoopbackByDefaultWithRemotePeers(t *testing.T) {
 		})
 	}
 }
+
+// A stopping node may wait for its peers for several failure-detection timeouts.
+func TestStopTimeoutFollowsSuspicion(t *testing.T) {
+	for want, env := range map[time.Duration][]string{
+		15 * time.Second: {"HOLDFAST_SUSPICION=1s"},
+		40 * time.Second: {"HOLDFAST_SUSPICION=4s"},
+		5 * time.Second:  {"HOLDFAST_SUSPICION=4s", "HOLDFAST_STOP_TIMEOUT=5s"},
+	} {
+		env = append(env, remotePeersEnv, behindProxyEnv, clusterSecretEnv, "HOLDFAST_NODE=n2")
+		if got := loadEnv(t, env...).StopTimeout.Duration(); got != want {
+			t.Errorf("with %v the stop timeout is %v, want %v", env, got, want)
+		}
+	}
+}
