@@ -6,9 +6,14 @@ import (
 	"holdfast/internal/locks"
 )
 
-// maxDelayPerAcquire limits how long backpressure delays a batch. A client with few acquires is thus
-// held up only briefly, and so are the extensions behind them on its connection.
-const maxDelayPerAcquire = 250 * time.Millisecond
+const (
+	// maxDelayPerAcquire limits how long backpressure delays a batch, so that a client with few acquires
+	// is held up only briefly.
+	maxDelayPerAcquire = 250 * time.Millisecond
+
+	// maxDelayOfHolder limits it for a session that extends locks, because its extensions wait behind the batch.
+	maxDelayOfHolder = time.Second
+)
 
 // setBackpressureLocked begins or ends the delay of acquires; see replica.Backpressure.
 func (n *Node) setBackpressureLocked(on bool) {
@@ -24,6 +29,9 @@ func (n *Node) setBackpressureLocked(on bool) {
 // awaitRelief delays a batch with acquires while there is backpressure. That comes before the batch
 // runs, so the delay shortens no lease.
 func (s *Session) awaitRelief(batch []locks.Command) {
+	for i := 0; i < len(batch) && !s.hasExtended; i++ {
+		s.hasExtended = batch[i].Op == locks.OpExtend
+	}
 	relieved := s.node.backpressure.Load()
 	if relieved == nil {
 		return
@@ -36,6 +44,9 @@ func (s *Session) awaitRelief(batch []locks.Command) {
 	}
 	if limit == 0 {
 		return
+	}
+	if s.hasExtended {
+		limit = min(limit, maxDelayOfHolder)
 	}
 	s.reportBlocking()
 	select {

@@ -41,3 +41,32 @@ func TestBackpressureDelaysOnlyAcquires(t *testing.T) {
 		time.Sleep(time.Second)
 	})
 }
+
+// Extensions wait behind the acquires on their connection, so a session that extends is held up only briefly.
+func TestBackpressureSparesASessionThatExtends(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		nodes, links := startPair(t, func(m *replica.Config) {
+			m.Ack, m.LogBytes = true, 1<<15
+			m.FailureTimeout, m.StartGrace = 5*time.Second, 10*time.Second // the standby stays alive
+		})
+		var x recordingSink
+		s := nodes[0].Open(locks.Origin{}, &x)
+		defer s.Close()
+		acquires := func(prefix string) (batch []locks.Command) {
+			for i := range 20 {
+				batch = append(batch, acquireCommand(fmt.Sprintf("%s%0100d", prefix, i), 0, time.Hour))
+			}
+			return batch
+		}
+		s.Do([]locks.Command{{Op: locks.OpExtend, Key: []byte("k"), Token: 8}})
+		links[0].bulkDelay.Store(int64(3 * time.Second))
+		s.Do(acquires("a"))
+		began := time.Now()
+		s.Do(acquires("b"))
+		if got := time.Since(began); got != time.Second {
+			t.Errorf("the batch took %v, want 1s", got)
+		}
+		links[0].bulkDelay.Store(0)
+		time.Sleep(4 * time.Second)
+	})
+}
