@@ -190,3 +190,58 @@ func TestStandbyKnowsThatItLags(t *testing.T) {
 	p.deliver(id, &Stream{ID: stream, Epoch: 500, First: 12, Events: encodeRun([]string{"b"})})
 	expectInSync(true)
 }
+
+// A standby that has been away is no longer awaited for the snapshot that its lag had caused.
+func TestEvictionEndsWithTheLink(t *testing.T) {
+	p := newLaggingPair(t)
+	had := p.machine.pos
+	p.appendEvents(1400)
+	p.pull(1)
+	p.feed(LinkDown{Link: p.link})
+	p.link = p.addPeer(2, p.heartbeats[p.link])
+	p.follow(had)
+	p.takeOutput()
+	p.advance(3 * time.Second)
+	p.expect("ReleaseGate")
+}
+
+func TestStandbyThatNeverAttachedIsNotAwaitedForItsLag(t *testing.T) {
+	p := newLaggingPair(t)
+	had := p.machine.pos
+	p.follow(had) // a new stream, which it does not acknowledge
+	p.appendEvents(1400)
+	p.pull(1)
+	p.expect("Lost{")
+	p.follow(had)
+	p.advance(3 * time.Second)
+	p.expect("ReleaseGate")
+}
+
+// The node has not responded alone, and the new stream is too young to lag.
+func TestStandbyWithABacklogIsNotInSync(t *testing.T) {
+	p := newLaggingPair(t)
+	had := p.machine.pos
+	p.appendEvents(50)
+	p.follow(had)
+	p.acknowledge(50)
+	p.expectInSync(false)
+	p.acknowledge(0)
+	p.expectInSync(true)
+}
+
+func TestSnapshotChunksEarnCredit(t *testing.T) {
+	p := newLaggingPair(t)
+	p.deliver(p.link, &Follow{ID: 2, NeedSnapshot: true})
+	p.machine.Step(p.now, Pull{Link: p.link, Max: testEventBytes}, new(Actions)) // the harness would end the snapshot
+	p.appendEvents(25)
+	p.expect("Backpressure{On:true}")
+	p.feed(SnapshotChunk{Link: p.link, Run: AppendEvent(nil, make([]byte, 10*testEventBytes)), Next: 1})
+	p.expect("Backpressure{On:false}")
+}
+
+func TestAsyncReplicationHasNoBackpressure(t *testing.T) {
+	h, id := newActiveHarness(t, func(c *Config) { c.Ack = false })
+	p := &laggingPair{h, id, 1}
+	p.appendEvents(20)
+	p.expect("!Backpressure")
+}
