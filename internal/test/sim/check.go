@@ -343,6 +343,9 @@ func (c *checker) checkFreeze(p *process) {
 		p.frozenAt = 0
 		c.checkReleasedStayReleased(p)
 		c.checkHigherTokenWins(p)
+		if p.isAfterBrokenOffer() {
+			c.checkNothingLost(p)
+		}
 	case !frozen:
 	case p.frozenAt == 0:
 		p.frozenAt, p.freezeLimit = c.world.now, 2500*time.Millisecond+3*c.world.cfg.FailureTimeout+2*(c.world.relinkTime()+c.world.longestRoundTrip())

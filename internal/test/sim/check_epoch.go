@@ -17,8 +17,19 @@ func (c *checker) checkNewEpoch(p *process) {
 	c.checkReleasedStayReleased(p)
 	c.checkNoSplitBrainWithWitness(p)
 	c.checkNoSplitBrainWithLateWitness(p)
-	staysFrozen := p.machine.Frozen() && p.node.Status().Reason == replica.WhyOfferBroken.String() // to offer its state again
-	if !c.noLoss || staysFrozen {
+	if !p.machine.Frozen() || !p.isAfterBrokenOffer() { // otherwise it offers its state again, and checkFreeze takes over
+		c.checkNothingLost(p)
+	}
+}
+
+// isAfterBrokenOffer reports whether p is active in an epoch that it began because its offer failed.
+func (p *process) isAfterBrokenOffer() bool {
+	return p.machine.Role() == replica.Active && p.node.Status().Reason == replica.WhyOfferBroken.String()
+}
+
+// checkNothingLost checks that p, which is about to serve, has all that clients were told of.
+func (c *checker) checkNothingLost(p *process) {
+	if !c.noLoss {
 		return
 	}
 	for _, t := range c.sortedTokens() {
