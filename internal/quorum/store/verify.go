@@ -21,8 +21,10 @@ type location struct {
 // IsReplaced reports whether the files that now have the log's names certainly lack its latest write, as
 // after a restore. Further writes would succeed, but a restart would not find them.
 func (s *Store) IsReplaced() bool {
-	// A snapshot may remove the segment of that write during one search.
-	return s.lacksWrite(s.storedWrite.Load()) && s.lacksWrite(s.storedWrite.Load())
+	if !s.lacksWrite(s.storedWrite.Load()) {
+		return false
+	}
+	return s.lacksWrite(s.storedWrite.Load()) // a snapshot may have removed that write's segment during the first search
 }
 
 // lacksWrite reports whether no segment has that write or a later one. It continues from the last one
