@@ -26,6 +26,7 @@ type recordedLoad struct {
 	// generation is part of every key. Using fresh keys for each fault prevents the unanswered
 	// requests of one fault from excusing a wrong refusal during the next.
 	generation atomic.Int64
+	diskIsFull atomic.Bool // new keys may be refused as over a limit
 
 	mu           sync.Mutex
 	histories    map[string][]porcupine.Operation // by key
@@ -166,7 +167,7 @@ func (c *recordingClient) send(ctx context.Context, r lockRequest) observation {
 		if c.node == nil && c.connect(ctx) != nil {
 			continue
 		}
-		sent := c.load.now()
+		sent, diskWasFull := c.load.now(), c.load.diskIsFull.Load()
 		got, err := c.sendOnce(ctx, r)
 		if repeat && c.mayHaveRunTwice(r, sent) {
 			c.record(r.Key, observation{kind: unansweredAcquire}, sent, sent)
@@ -178,6 +179,9 @@ func (c *recordingClient) send(ctx context.Context, r lockRequest) observation {
 			}
 			c.disconnect()
 			continue
+		}
+		if r.Op == "acquire" && got.status == "limit" && (diskWasFull || c.load.diskIsFull.Load()) {
+			continue // not recorded, so the history fails if it has changed the key
 		}
 		seen := observation{kindOfStatus[got.status], max(got.token, r.Token)}
 		switch seen.kind {
