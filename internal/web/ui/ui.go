@@ -168,7 +168,7 @@ func IsAction(path string) bool {
 
 // ShowsKeys reports whether path belongs to a page that says who holds a key.
 func ShowsKeys(path string) bool {
-	return path == "/ui/lock" || path == "/ui/locks" || path == "/ui/owner"
+	return path == "/ui/lock" || path == "/ui/locks" || path == "/ui/owner" || path == "/ui/history" || path == "/ui/deadlocks"
 }
 
 // canAct reports whether this node can serve or forward the actions of r's browser.
