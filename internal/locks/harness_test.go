@@ -26,6 +26,7 @@ type harness struct {
 	activationCursor uint32          // how far ContinueActivation has got
 	keysToActivate   []keyToActivate // the keys that ContinueActivation has yet to visit
 	compareAllEvery  int             // steps between calls of the expensive compareAll
+	fullDiskEvery    int             // if not 0, an acquire finds the disk full in one of that many steps
 	coverage         *coverage
 	onEffects        func(fx *Effects) // if set, receives each step's effects
 }
@@ -58,6 +59,12 @@ func (h *harness) do(c Command) error {
 	}
 	h.batch = append(h.batch[:0], borrowed)
 	h.listKeysToActivate()
+	// The end of a grant on a full disk would trim the tombstones, which has its own test.
+	h.model.diskIsFull = h.fullDiskEvery > 0 && h.steps%h.fullDiskEvery == 0 && c.Op == OpAcquire && h.model.nextDeadline() > h.now
+	if h.model.diskIsFull {
+		h.table.SetDiskLimit(1)
+		defer h.table.SetDiskLimit(NoDiskLimit)
+	}
 	h.table.Prefetch(h.batch)
 	h.table.Do(h.now, &h.batch[0], &h.fx)
 	for h.fx.More {

@@ -32,6 +32,7 @@ type profile struct {
 	detachPercent    int   // of steps
 	advancePercent   int   // of steps that call Advance
 	advanceLimits    []int // values for the limit argument of Advance
+	fullDiskEvery    int   // see harness
 	restartEvery     int   // mean steps between follower restarts, and likewise promotions, step-downs, merges and upgrades
 }
 
@@ -126,6 +127,7 @@ var profiles = []profile{
 	newProfile("limit of owners", func(p *profile) {
 		p.numSessions, p.cfg.MaxOwnerBytes = 2, 1000
 	}),
+	newProfile("full disk", func(p *profile) { p.fullDiskEvery = 2 }),
 	newProfile("limits of waiters", func(p *profile) {
 		p.numKeys, p.numSessions, p.slots, p.sharedPercent = 4, 4, []uint16{0, 1}, 10
 		p.cfg.MaxWaiters, p.cfg.MaxWaitersPerKey, p.cfg.MaxPending = 7, 4, 3

@@ -69,7 +69,7 @@ func TestModel(t *testing.T) {
 // runProfile runs one profile with one seed, and returns the number of steps taken.
 func runProfile(p *profile, seed uint64, steps int, seen *coverage) (done int, err error) {
 	d := newGenerator(p, rand.New(rand.NewPCG(seed, 1)).IntN, seen)
-	d.compareAllEvery = 16
+	d.compareAllEvery, d.fullDiskEvery = 16, p.fullDiskEvery
 	defer func() {
 		if broken := recover(); broken != nil {
 			err = fmt.Errorf("panic: %v", broken)
