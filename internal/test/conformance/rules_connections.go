@@ -104,6 +104,7 @@ var connSelectionRules = []scenario{
 		n := b.startNodes(2)
 		n[1].setAcceptMode(acceptAndReset)
 		b.startClient(defaultOptions, n...)
+		b.waitUntil("a connection to n2", promptTimeout, func() bool { return len(n[1].acceptTimes()) >= 1 })
 		b.waitUntil("a third connection to n2", 6*time.Second+2*timingSlack, func() bool { return len(n[1].acceptTimes()) >= 3 })
 		b.expectIntervals(n[1].acceptTimes()[1:3], 2400*time.Millisecond, 3600*time.Millisecond)
 	}},
