@@ -180,8 +180,8 @@ func (c *recordingClient) send(ctx context.Context, r lockRequest) observation {
 			c.disconnect()
 			continue
 		}
-		if r.Op == "acquire" && got.status == "limit" && (diskWasFull || c.load.diskIsFull.Load()) {
-			continue // not recorded, so the history fails if it has changed the key
+		if c.load.isRefusedForDisk(r, got, diskWasFull) {
+			continue
 		}
 		seen := observation{kindOfStatus[got.status], max(got.token, r.Token)}
 		switch seen.kind {
@@ -194,6 +194,12 @@ func (c *recordingClient) send(ctx context.Context, r lockRequest) observation {
 		return seen
 	}
 	return observation{}
+}
+
+// isRefusedForDisk reports whether an acquire has met the limit of a disk that the test has filled. It is
+// repeated and not recorded, so the history fails if it has changed the key.
+func (l *recordedLoad) isRefusedForDisk(r lockRequest, got lockResult, wasFullWhenSent bool) bool {
+	return r.Op == "acquire" && got.status == "limit" && (wasFullWhenSent || l.diskIsFull.Load())
 }
 
 // mayHaveRunTwice reports whether the node may have taken a repeat for a late copy. Over HTTP and

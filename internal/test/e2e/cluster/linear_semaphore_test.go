@@ -145,13 +145,16 @@ func (c *recordingClient) sendToSemaphore(ctx context.Context, r lockRequest) lo
 		if c.node == nil && c.connect(ctx) != nil {
 			continue
 		}
-		sent := c.load.now()
+		sent, diskWasFull := c.load.now(), c.load.diskIsFull.Load()
 		got, err := c.sendOnce(ctx, r)
 		if err != nil {
 			if inDoubt = true; r.Op == "acquire" {
 				c.load.recordSemaphore(r.Key, semaphoreStep{status: "lost", limit: step.limit}, sent, sent)
 			}
 			c.disconnect()
+			continue
+		}
+		if c.load.isRefusedForDisk(r, got, diskWasFull) {
 			continue
 		}
 		if step.status = got.status; inDoubt && got.status == "not-holder" {
