@@ -51,7 +51,7 @@ func TestOperateCluster(t *testing.T) {
 			t.Errorf("handoff %s: %+v", args, o)
 		}
 	}
-	if out := from.mustRunCLI("handoff", "n3", "--yes"); !strings.HasPrefix(out, "n3 is the active: it took ") {
+	if out := from.mustRunCLI("handoff", "n3", "--yes"); !strings.HasPrefix(out, "n3 is the active node: it took ") {
 		t.Errorf("handoff: %s", out)
 	}
 	watch.wantEvent("  watching  ", "n3")

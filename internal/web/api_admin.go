@@ -81,7 +81,7 @@ func (s *Server) handleHandoff(r *http.Request, in handoffInput) *reply.Response
 	case node.SwitchoverBegun:
 		return &reply.Response{Status: http.StatusAccepted, Body: &reply.Result{Status: "begun"}, Plain: "begun"}
 	case node.SwitchoverNotActive:
-		return s.errorResponse(r, "", &locks.Reply{Code: locks.Moved})
+		return s.movedResponse(r)
 	case node.SwitchoverNotSynced:
 		return reply.Fail(reply.NotSynced, notInSyncMessage(in.to))
 	case node.SwitchoverInProgress:
@@ -119,7 +119,7 @@ func (s *Server) removeMember(r *http.Request, in memberInput) *reply.Response {
 	switch err := s.node.RemoveMember(r.Context(), in.name); {
 	case err == nil:
 	case errors.Is(err, node.ErrNotActive) || r.Context().Err() != nil:
-		res, result = s.redirectResponse(r, s.activeNode()), "moved"
+		res, result = s.movedResponse(r), "moved"
 	case errors.Is(err, node.ErrNoMember):
 		res, result = reply.Invalid("name", err.Error()), reply.BadRequest
 	default:

@@ -63,6 +63,15 @@ func (s *Server) sendToActive(w http.ResponseWriter, r *http.Request, at node.Ac
 	reply.Send(w, r, s.redirectResponse(r, at))
 }
 
+// movedResponse is the response of a node that lost its role while it handled r. A forwarding node
+// has consumed the body by now, so it can only ask the client to retry.
+func (s *Server) movedResponse(r *http.Request) *reply.Response {
+	if s.shouldForward(r) {
+		return reply.Moved()
+	}
+	return s.redirectResponse(r, s.activeNode())
+}
+
 type redirectBody struct {
 	Status   string `json:"status"`
 	Active   string `json:"active"`

@@ -442,6 +442,24 @@ func TestMovedReplyRedirects(t *testing.T) {
 	}
 }
 
+// A node may learn that it has been replaced only while it handles a request, as after a pause.
+func TestForwardingNodeDoesNotRedirectWhenItLosesItsRole(t *testing.T) {
+	for mode, want := range map[StandbyMode]int{Redirect: http.StatusTemporaryRedirect, Forward: http.StatusServiceUnavailable} {
+		s := newServer(t, Config{Standby: mode, Secrets: testClusterSecrets}, nil)
+		s.node.BeginLeave()
+		s.activeNode = func() node.ActiveNode { return node.ActiveNode{Name: "n2", HTTP: []string{"http://n2:7621"}} }
+		r := httptest.NewRequest("GET", "http://localhost/v1/lock?key=k", nil)
+		if res := s.lockView(r, lockInput{key: "k"}); res.Status != want {
+			t.Errorf("a read in mode %v: status %d, want %d", mode, res.Status, want)
+		}
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		if res := s.removeMember(r.WithContext(ended), memberInput{name: "n3"}); res.Status != want {
+			t.Errorf("remove-member in mode %v: status %d, want %d", mode, res.Status, want)
+		}
+	}
+}
+
 // A forwarding signature is valid only for its request, with any of the cluster secrets, and within
 // maxSignatureSkew.
 func TestForwardSignature(t *testing.T) {

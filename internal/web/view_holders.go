@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 
-	"holdfast/internal/locks"
 	"holdfast/internal/web/params"
 	"holdfast/internal/web/reply"
 )
@@ -35,7 +34,7 @@ func (s *Server) handleHolders(w http.ResponseWriter, r *http.Request) {
 	case err != nil && r.Context().Err() != nil:
 		reply.Send(w, r, halfClosedResponse())
 	case err != nil:
-		reply.Send(w, r, s.errorResponse(r, q.Key, &locks.Reply{Code: locks.Moved}))
+		reply.Send(w, r, s.movedResponse(r))
 	default:
 		buffer := s.newBuffer(w, r)
 		defer buffer.Close()

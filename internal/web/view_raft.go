@@ -8,10 +8,10 @@ import (
 )
 
 // confirmRead returns res once the state that it was read from is known to be committed and
-// current, and otherwise a redirect. A local read is advisory and does not wait.
+// current, and otherwise movedResponse. A local read is advisory and does not wait.
 func (s *Server) confirmRead(r *http.Request, local bool, epoch locks.Token, res *reply.Response) *reply.Response {
 	if local || s.node.Confirm(r.Context(), epoch) == nil {
 		return res
 	}
-	return s.redirectResponse(r, s.activeNode())
+	return s.movedResponse(r)
 }
