@@ -76,7 +76,7 @@ func (s *Server) forwardActions(next http.Handler) http.Handler {
 // active. If it is not, the page says so. The other pages do not wait, so that they can show why.
 func (s *Server) confirmRoleForKeys(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if ui.ShowsKeys(r.URL.Path) {
+		if ui.ShowsKeys(r) {
 			_, epoch := s.node.RoleAndEpoch()
 			_ = s.node.Confirm(r.Context(), epoch)
 		}

@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -45,6 +46,7 @@ func TestResumedNodeSaysNothingOfKeysUntilItKnowsItsRole(t *testing.T) {
 		"/v1/lock?key=k": true, "/v1/locks": true, "/v1/holders?key=k": true, "/v1/history": true, "/v1/hot-keys": true,
 		"/v1/owner?name=o": true, "/v1/similar-owners?name=o": true, "/v1/deadlocks": true,
 		"/ui/lock?key=k": true, "/ui/locks": true, "/ui/owner?name=o": true, "/ui/history": true, "/ui/deadlocks": true,
+		"/ui/force?key=k&token=7": true, "/ui/remove?key=k&ticket=" + strings.Repeat("01", len(locks.Ticket{})): true,
 		"/v1/lock?key=k&local=1": false, "/v1/cluster": false, "/ui/node": false,
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -166,9 +166,13 @@ func IsAction(path string) bool {
 	return path == "/ui/force" || path == "/ui/remove" || path == resourcePath
 }
 
-// ShowsKeys reports whether path belongs to a page that says who holds a key.
-func ShowsKeys(path string) bool {
-	return path == "/ui/lock" || path == "/ui/locks" || path == "/ui/owner" || path == "/ui/history" || path == "/ui/deadlocks"
+// ShowsKeys reports whether r asks for a page that says who holds a key, as the forms of actions do.
+func ShowsKeys(r *http.Request) bool {
+	switch r.URL.Path {
+	case "/ui/lock", "/ui/locks", "/ui/owner", "/ui/history", "/ui/deadlocks":
+		return true
+	}
+	return IsAction(r.URL.Path) && r.Method != http.MethodPost
 }
 
 // canAct reports whether this node can serve or forward the actions of r's browser.
