@@ -1,11 +1,15 @@
 # shellcheck shell=bash disable=SC2016 # the commands are for the operator's shell
 # Changes to the way in which the nodes, and holdfast apply, reach each other.
 succeeds 'holdfast setup cluster n1=lock-a.test n2=10.0.0.2 n3=db7'
-succeeds "holdfast apply cluster --package holdfast-$NEW.deb"
+succeeds "holdfast apply cluster --package holdfast-$OLD.deb"
 start_canary
 
-# A comment needs no restart, but this one would fail the next start.
-edit_fails 'sed -i "s/^HOLDFAST_AUDIT_PREFIXES=.*/& # all/" n3/env' 'reload n3: '
+# A comment needs no restart, but this one would fail the next start of the previous release.
+add_comment='sed -i "s/^HOLDFAST_AUDIT_PREFIXES=.*/& # all/"'
+edit_fails "$add_comment n3/env" 'reload n3: '
+succeeds "holdfast apply cluster --package holdfast-$NEW.deb"
+succeeds "$add_comment cluster/n3/env; holdfast apply cluster"
+printed '^reload n3: env$'
 
 for secret in '$old,a-new-cluster-secret' 'a-new-cluster-secret,$old' a-new-cluster-secret; do
     succeeds ": \${old:=\$(<cluster/cluster-secret)}; echo $secret | tee cluster/*/cluster-secret >cluster/cluster-secret; holdfast apply cluster"
