@@ -177,10 +177,13 @@ var raftLatencyScenarios = map[string]func(*raftCluster){
 		for end := c.now + time.Minute; c.leader() == leader && c.now < end; {
 			c.run(100 * time.Microsecond)
 		}
-		c.disks[0].stalledUntil = c.now + 4*time.Second // n0 has won, and cannot activate
+		c.isolate(c.nodes[0]) // it has campaigned, and gets no vote
+		c.run(4 * time.Second)
+		c.healAll()
+		c.waitFor(20*time.Second, "n1 to lead again, by its election or its own failback", func() bool { return c.leader() == leader })
 		c.run(35 * time.Second)
 		c.expect(c.leader() != nil && c.leader() != c.nodes[0], "no node leads, or failback was retried without doubling the delay")
-		c.waitFor(15*time.Second, "the second failback", func() bool { return c.leader() == c.nodes[0] })
+		c.waitFor(10*time.Second, "the second failback", func() bool { return c.leader() == c.nodes[0] })
 	},
 	"a node with a slow disk is the last choice as a successor": func(c *raftCluster) {
 		c.setLatencies(time.Millisecond, time.Millisecond)
