@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"time"
 
 	"holdfast/internal/locks"
@@ -13,6 +14,9 @@ const (
 
 	// maxDelayOfHolder limits it for a session that extends locks, because its extensions wait behind the batch.
 	maxDelayOfHolder = time.Second
+
+	// Before its first extension, a session may be delayed for longer if that is only this part of its leases.
+	delaysPerLease = 10
 )
 
 // setBackpressureLocked begins or ends the delay of acquires; see replica.Backpressure.
@@ -29,9 +33,7 @@ func (n *Node) setBackpressureLocked(on bool) {
 // awaitRelief delays a batch with acquires while there is backpressure. That comes before the batch
 // runs, so the delay shortens no lease.
 func (s *Session) awaitRelief(batch []locks.Command) {
-	for i := 0; i < len(batch) && !s.hasExtended; i++ {
-		s.hasExtended = batch[i].Op == locks.OpExtend
-	}
+	s.lowerMaxDelay(batch)
 	relieved := s.node.backpressure.Load()
 	if relieved == nil {
 		return
@@ -45,12 +47,22 @@ func (s *Session) awaitRelief(batch []locks.Command) {
 	if limit == 0 {
 		return
 	}
-	if s.hasExtended {
-		limit = min(limit, maxDelayOfHolder)
-	}
 	s.reportBlocking()
 	select {
 	case <-*relieved:
-	case <-time.After(limit):
+	case <-time.After(min(limit, s.maxDelay)):
+	}
+}
+
+// lowerMaxDelay leaves the session time to extend the locks that batch names.
+func (s *Session) lowerMaxDelay(batch []locks.Command) {
+	for i := 0; i < len(batch) && s.maxDelay > maxDelayOfHolder; i++ {
+		switch c := &batch[i]; c.Op {
+		case locks.OpExtend:
+			s.maxDelay = maxDelayOfHolder
+		case locks.OpAcquire:
+			lease := cmp.Or(c.Lease, s.node.cfg.Table.DefaultLease)
+			s.maxDelay = min(s.maxDelay, max(maxDelayOfHolder, lease/delaysPerLease))
+		}
 	}
 }
