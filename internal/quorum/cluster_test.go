@@ -38,6 +38,9 @@ type testNode struct {
 	table      counterState
 	exitAction replica.Exit
 	busyLinks  bool // they pull no bulk messages
+	paused     bool // it gets no ticks
+
+	activations int
 
 	stored   Stored
 	slowDisk bool     // a write stays in unsynced until sync is called
@@ -111,7 +114,9 @@ func (c *cluster) run(d time.Duration) {
 	for end := c.now.Add(d); c.now < end; {
 		c.now = c.now.Add(10 * time.Millisecond)
 		for _, n := range slices.Concat(c.nodes, c.replaced) {
-			n.queueInput(replica.Tick{})
+			if !n.paused {
+				n.queueInput(replica.Tick{})
+			}
 		}
 		c.deliverAll()
 	}
@@ -146,6 +151,12 @@ func (n *testNode) start() {
 	if n.Engine, err = New(cfg, Config{Stored: n.stored, Save: n.save, Journal: n.journal}, &n.table, c.now); err != nil {
 		c.Fatal(err)
 	}
+	n.connect()
+}
+
+// connect opens a link to every other running node.
+func (n *testNode) connect() {
+	c := n.cluster
 	for _, other := range c.nodes {
 		if other.rank != n.rank && other.Engine != nil {
 			c.lastID++
@@ -161,6 +172,11 @@ func (n *testNode) start() {
 // stop crashes the node.
 func (n *testNode) stop() {
 	n.Engine, n.unsynced = nil, nil
+	n.disconnect()
+}
+
+// disconnect closes the node's links.
+func (n *testNode) disconnect() {
 	for id := range replica.LinkID(n.cluster.lastID + 1) {
 		if ends := n.cluster.links[id]; slices.Contains(ends[:], n) {
 			n.cluster.closeLink(id)
@@ -222,6 +238,7 @@ func (n *testNode) step(in replica.Input) {
 		case replica.CloseLink:
 			n.cluster.closeLink(a.Link)
 		case replica.BecomeActive:
+			n.activations++
 			n.table.n++
 			n.step(replica.Activated{Epoch: replica.Epoch(a.PeerToken + 1), Run: []byte("e")})
 		case replica.Exit:

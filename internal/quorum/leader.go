@@ -109,6 +109,14 @@ func (e *Engine) stepDownReason() replica.Why {
 	return 0
 }
 
+// confirmLeadership proposes an empty entry if this node still leads after its epoch has ended. It may
+// have been deposed without knowing, and it cannot activate again before that entry has committed.
+func (e *Engine) confirmLeadership() {
+	if e.isLeader() {
+		_ = e.raft.Propose(nil) // fails only for a node that no longer leads
+	}
+}
+
 func (e *Engine) endEpoch(why replica.Why) {
 	speculative := e.epoch.position != e.table.position
 	e.epoch = epochState{}

@@ -1,0 +1,49 @@
+package quorum
+
+import (
+	"testing"
+	"time"
+)
+
+// cutOffLeader returns the active node of a new cluster, after it has had no links for d.
+func cutOffLeader(t *testing.T, d time.Duration, paused ...int) (*cluster, *testNode) {
+	c := servingCluster(t)
+	leader := c.nodes[0]
+	leader.disconnect()
+	for _, rank := range paused {
+		c.nodes[rank].paused = true
+	}
+	c.run(d)
+	for _, n := range c.nodes {
+		n.paused = false
+	}
+	c.run(10 * time.Millisecond)
+	leader.activations = 0
+	return c, leader
+}
+
+// The links are back before the leader hears of the new term. An activation would count as a failover.
+func TestDeposedLeaderDoesNotActivate(t *testing.T) {
+	c, old := cutOffLeader(t, 3*time.Second, 0)
+	if old.MayServe(c.now) || !old.isLeader() || !c.nodes[1].MayServe(c.now) {
+		t.Fatal("the first node is not a deposed leader that is unaware of it")
+	}
+	old.connect()
+	c.run(time.Second)
+	if old.activations > 0 || !old.Synced() {
+		t.Errorf("%d activations; in sync: %t", old.activations, old.Synced())
+	}
+}
+
+func TestLeaderServesAgainIfNobodyReplacedIt(t *testing.T) {
+	c, leader := cutOffLeader(t, 3*time.Second, 0, 1, 2)
+	term := leader.hardState.GetTerm()
+	if leader.MayServe(c.now) || !leader.isLeader() {
+		t.Fatal("the first node is not a leader without a majority")
+	}
+	leader.connect()
+	c.run(3 * leader.nodeCfg.Heartbeat)
+	if !leader.MayServe(c.now) || leader.hardState.GetTerm() != term {
+		t.Errorf("term %d, was %d: %s", leader.hardState.GetTerm(), term, leader.IneligibleReason())
+	}
+}
