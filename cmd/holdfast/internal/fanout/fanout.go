@@ -34,29 +34,30 @@ func Each[I, R any](ctx context.Context, items []I, grace time.Duration, try fun
 var lookupIP = net.DefaultResolver.LookupNetIP
 
 // Dial connects to addr. If its host resolves to several nodes, Dial probes each on a separate
-// connection and picks one that passes. limit applies to that search, and again to connecting to its
-// result, because each takes round trips of its own.
+// connection and picks one that passes. limit then applies to each connection and to each probe,
+// because they take round trips of their own.
 func Dial(parent context.Context, addr string, limit time.Duration, probe func(net.Conn) error) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(parent, limit)
 	defer cancel()
-	var dialer net.Dialer
+	dialer := net.Dialer{Timeout: limit}
 	host, port, _ := net.SplitHostPort(addr)
 	ips, _ := lookupIP(ctx, "ip", host) // the dial below reports a lookup failure
 	if dualStack := len(ips) == 2 && ips[0].Unmap().Is4() != ips[1].Unmap().Is4(); len(ips) < 2 || dualStack {
 		return dialer.DialContext(ctx, "tcp", addr)
 	}
-	targets, errs := Each(ctx, ips, 0, func(ctx context.Context, ip netip.Addr) (string, error) {
+	targets, errs := Each(parent, ips, 0, func(ctx context.Context, ip netip.Addr) (string, error) {
 		target := net.JoinHostPort(ip.Unmap().String(), port)
 		nc, err := dialer.DialContext(ctx, "tcp", target)
 		if err != nil {
 			return "", err
 		}
 		defer nc.Close()
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
 		defer context.AfterFunc(ctx, func() { nc.Close() })()
 		return target, probe(nc)
 	})
 	if i := slices.Index(errs, nil); i >= 0 {
-		dialer.Timeout = limit
 		return dialer.DialContext(parent, "tcp", targets[i])
 	}
 	return dialer.DialContext(ctx, "tcp", addr)

@@ -2,12 +2,15 @@ package fanout
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -34,5 +37,37 @@ func TestDialSkipsAFrozenAddress(t *testing.T) {
 	defer nc.Close()
 	if got := nc.RemoteAddr().String(); got != server.Listener.Addr().String() {
 		t.Errorf("connected to %s", got)
+	}
+}
+
+// A probe with TLS takes two more round trips, so it has a limit of its own.
+func TestDialGivesAProbeItsOwnLimit(t *testing.T) {
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	const limit = time.Minute
+	lookupIP = func(context.Context, string, string) ([]netip.Addr, error) {
+		time.Sleep(limit / 2)
+		return slices.Repeat([]netip.Addr{netip.MustParseAddr("127.0.0.1")}, 2), nil
+	}
+	for name, tc := range map[string]struct {
+		takes    time.Duration
+		timesOut bool
+	}{
+		"a distant node": {takes: limit - time.Second},
+		"a hung node":    {takes: limit + time.Second, timesOut: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			nc, err := Dial(t.Context(), server.Listener.Addr().String(), limit, func(nc net.Conn) error {
+				time.Sleep(tc.takes)
+				_, err := io.WriteString(nc, "HEAD / HTTP/1.0\r\n\r\n")
+				return err
+			})
+			if err == nil {
+				nc.Close()
+			}
+			if (err != nil) != tc.timesOut || errors.Is(err, context.DeadlineExceeded) != tc.timesOut {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
 	}
 }
