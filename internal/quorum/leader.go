@@ -114,6 +114,7 @@ func (e *Engine) stepDownReason() replica.Why {
 func (e *Engine) confirmLeadership() {
 	if e.isLeader() {
 		_ = e.raft.Propose(nil) // fails only for a node that no longer leads
+		e.drainRaft()           // or the leader would look idle for the rest of this step
 	}
 }
 

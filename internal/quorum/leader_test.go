@@ -3,6 +3,8 @@ package quorum
 import (
 	"testing"
 	"time"
+
+	"holdfast/internal/replica"
 )
 
 // cutOffLeader returns the active node of a new cluster, after it has had no links for d.
@@ -45,5 +47,26 @@ func TestLeaderServesAgainIfNobodyReplacedIt(t *testing.T) {
 	c.run(3 * leader.nodeCfg.Heartbeat)
 	if !leader.MayServe(c.now) || leader.hardState.GetTerm() != term {
 		t.Errorf("term %d, was %d: %s", leader.hardState.GetTerm(), term, leader.IneligibleReason())
+	}
+}
+
+// The end of the epoch also ends the switchover, which had kept a new node waiting. A restart takes
+// all entries before a membership change for committed.
+func TestMembershipChangeWaitsForTheEntryThatEndsAnEpoch(t *testing.T) {
+	c := servingCluster(t)
+	leader, successor := c.nodes[0], c.nodes[1]
+	successor.disconnect()
+	c.run(leader.nodeCfg.FailureTimeout / 2)
+	leader.step(replica.SwitchoverRequested{To: successor.rank})
+	replaceLastNode(c)
+	if !leader.transfer.inProgress() {
+		t.Fatal("no switchover is in progress")
+	}
+	c.run(leader.nodeCfg.FailureTimeout)
+	if leader.epoch.active {
+		t.Fatal("the epoch has not ended")
+	}
+	if assumed, committed := leader.stored.commitIndex(), leader.hardState.GetCommit(); assumed > committed {
+		t.Errorf("a restart would take entry %d for committed, but the last committed one is %d", assumed, committed)
 	}
 }
