@@ -20,7 +20,7 @@ func TestRelayFaults(t *testing.T) {
 		t.Run(f.name, func(t *testing.T) {
 			test := exec.Command("go", "test", "-run", "^TestOneHolderThroughRelays$", "-count=10", "-failfast", "-timeout=1h", ".", "-relay-for", f.length)
 			overlay := faulty.Overlay(t, filepath.Join("../../../..", f.file), f.old, f.changed)
-			test.Env = append(os.Environ(), "GOFLAGS=-overlay="+overlay, harness.JavaOverlayEnv+"="+overlay)
+			test.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -overlay="+overlay, harness.JavaOverlayEnv+"="+overlay)
 			out, _ := test.CombinedOutput()
 			if !found.Match(out) {
 				t.Fatalf("not noticed:\n%s", out)
@@ -39,7 +39,7 @@ func TestLinearFaults(t *testing.T) {
 			var out []byte
 			for range 10 { // not -failfast, because a run may show the fault only on the other kind of key
 				test := exec.Command("go", "test", "-run", "^TestRaftIsLinearizable$", "-count=1", ".")
-				test.Env = append(os.Environ(), "GOFLAGS=-overlay="+overlay)
+				test.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -overlay="+overlay)
 				if out, _ = test.CombinedOutput(); found.Match(out) {
 					return
 				}
