@@ -70,7 +70,7 @@ func TestBackpressureLeavesTimeForExtensions(t *testing.T) {
 					}
 					return batch
 				}
-				s.Do([]locks.Command{tc.earlier})
+				s.Do([]locks.Command{acquireCommand("first", 0, time.Hour), tc.earlier})
 				time.Sleep(time.Second)
 				links[0].bulkDelay.Store(int64(6 * time.Second))
 				s.Do(acquires("a"))

@@ -37,6 +37,23 @@ func TestDeposedLeaderDoesNotActivate(t *testing.T) {
 	}
 }
 
+// A stalled leader ignores Raft, so it has not heard of the new term when its disk is back.
+func TestLeaderDeposedDuringAStallDoesNotActivate(t *testing.T) {
+	c := servingCluster(t)
+	old := c.nodes[0]
+	old.slowDisk, old.activations = true, 0
+	old.replicateEvent()
+	c.run(2 * old.nodeCfg.FailureTimeout)
+	if !old.isLeader() || !c.nodes[1].MayServe(c.now) {
+		t.Fatal("the first node is not a deposed leader that is unaware of it")
+	}
+	old.sync()
+	c.run(3 * time.Second)
+	if old.activations > 0 || !old.Synced() {
+		t.Errorf("%d activations; in sync: %t", old.activations, old.Synced())
+	}
+}
+
 func TestLeaderServesAgainIfNobodyReplacedIt(t *testing.T) {
 	c, leader := cutOffLeader(t, 3*time.Second, 0, 1, 2)
 	term := leader.hardState.GetTerm()

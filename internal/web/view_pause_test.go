@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -58,5 +59,16 @@ func TestResumedNodeSaysNothingOfKeysUntilItKnowsItsRole(t *testing.T) {
 				t.Errorf("%s: status %d after %v", target, status, waited)
 			}
 		})
+	}
+}
+
+// A submitted action goes to the table as a command, which waits by itself.
+func TestOnlyTheFormOfAnActionWaitsForTheRole(t *testing.T) {
+	for _, path := range []string{"/ui/force", "/ui/remove", "/ui/resource"} {
+		for method, want := range map[string]bool{"GET": true, "POST": false} {
+			if got := ui.ShowsKeys(httptest.NewRequest(method, path, nil)); got != want {
+				t.Errorf("%s %s waits: %t", method, path, got)
+			}
+		}
 	}
 }

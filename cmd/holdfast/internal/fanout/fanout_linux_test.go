@@ -26,7 +26,9 @@ func TestDialSkipsAFrozenAddress(t *testing.T) {
 	lookupIP = func(context.Context, string, string) ([]netip.Addr, error) {
 		return []netip.Addr{netip.MustParseAddr("127.0.0.2"), netip.MustParseAddr("127.0.0.1")}, nil
 	}
-	nc, err := Dial(t.Context(), frozen.Addr().String(), time.Minute, func(nc net.Conn) error {
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second) // ends before the limit of the frozen probe
+	defer cancel()
+	nc, err := Dial(ctx, frozen.Addr().String(), time.Minute, func(nc net.Conn) error {
 		io.WriteString(nc, "HEAD / HTTP/1.0\r\n\r\n")
 		_, err := nc.Read(make([]byte, 1))
 		return err
