@@ -65,8 +65,7 @@ func decodeBatch(data []byte) (batch, error) {
 	return b, r.err
 }
 
-// holdsBatch reports whether an entry is a batch, rather than a membership change or the empty
-// entry of a new leader.
+// holdsBatch reports whether an entry is a batch, rather than a membership change or an empty entry.
 func holdsBatch(entry *pb.Entry) bool {
 	return entry.GetType() == pb.EntryNormal && len(entry.Data) > 0
 }
