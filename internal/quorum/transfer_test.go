@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/raft/v3/raftpb"
+
 	"holdfast/internal/replica"
 )
 
@@ -40,5 +42,24 @@ func TestNodeWithAWrongAddressIsTheLastSuccessor(t *testing.T) {
 		c.nodes[0].queueInput(replica.SwitchoverRequested{To: replica.Nobody})
 		c.run(500 * time.Millisecond)
 		c.wantServing(want)
+	}
+}
+
+// The announcement is lost with the link, and the library gives up before the successor has caught up.
+func TestSwitchoverOutlastsAChangeOfLink(t *testing.T) {
+	c := servingCluster(t)
+	leader, successor := c.nodes[0], c.nodes[1]
+	timeout := leader.nodeCfg.FailureTimeout
+	c.dropMessage = func(m *pb.Message) bool { return m.GetType() == pb.MsgApp && m.GetTo() == successor.id.Member }
+	leader.replicateEvent()
+	successor.disconnect()
+	leader.step(replica.SwitchoverRequested{To: successor.rank})
+	leader.transfer.deadline = c.now.Add(2 * timeout) // as for a distant successor
+	successor.connect()
+	c.run(timeout * 3 / 2)
+	c.dropMessage = nil
+	c.run(timeout / 2)
+	if !successor.MayServe(c.now) || !successor.FailbackSuspended() {
+		t.Errorf("the successor serves: %t; it knows that the operator chose it: %t", successor.MayServe(c.now), successor.FailbackSuspended())
 	}
 }

@@ -56,8 +56,9 @@ func (m *Mesh) HandleInput(in Input) (from Rank, body []byte) {
 	from, msg, _ := m.handleLinkInput(in)
 	switch msg := msg.(type) {
 	case *Activate:
+		isRepeated := m.isSwitchoverAnnounced() && m.announcedSwitchover.Why == msg.Why
 		m.announcedSwitchover, m.announcedAt = msg, m.now
-		if msg.Why == WhyFailback { // count it even if the promotion comes late or never
+		if msg.Why == WhyFailback && !isRepeated { // count it even if the promotion comes late or never
 			m.damping.recordFailback(m.now)
 		}
 	case *Envelope:
@@ -138,12 +139,17 @@ func (m *Mesh) SetRole(to Role, why Why) {
 		return
 	}
 	m.damping.suspended = false
-	isRecent := m.now.Sub(m.announcedAt) < m.cfg.FailureTimeout+3*(m.roundTrip()+2*m.writeTime) // to catch up, be elected and commit
-	if a := m.announcedSwitchover; to == Active && a != nil && isRecent {
+	if a := m.announcedSwitchover; to == Active && m.isSwitchoverAnnounced() {
 		why, m.announcedSwitchover = a.Why, nil
 		m.damping.inherit(m.now, a)
 	}
 	m.changeRole(to, why)
+}
+
+// isSwitchoverAnnounced reports whether this node still has time to catch up, be elected and commit
+// after an announcement.
+func (m *Mesh) isSwitchoverAnnounced() bool {
+	return m.announcedSwitchover != nil && m.now.Sub(m.announcedAt) < m.cfg.FailureTimeout+3*(m.roundTrip()+2*m.writeTime)
 }
 
 // AnnounceSwitchover tells a peer why it is about to be promoted.
