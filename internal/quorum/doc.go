@@ -51,8 +51,7 @@
 //     that is told of a commit beyond its log exits (peers.go).
 //  14. A node that has lost its log takes no part in founding a cluster (bootstrap.go).
 //  15. A membership change is the only entry in flight (propose.go). A restart relies on
-//     that (Stored.commitIndex), and so does the member list in a checkpoint. Only the empty
-//     entry of a new term or an ended epoch may follow it.
+//     that (Stored.commitIndex), and so does the member list in a checkpoint.
 //  16. A leader steps down when it applies its own removal (raft.go).
 //  17. Only a node that every peer lists first founds a cluster (bootstrap.go). Afterwards no rule
 //     depends on the order of the peer list, which may differ between nodes.

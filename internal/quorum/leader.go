@@ -109,10 +109,13 @@ func (e *Engine) stepDownReason() replica.Why {
 	return 0
 }
 
-// confirmLeadership proposes an empty entry if this node still leads after its epoch has ended. It may
-// have been deposed without knowing, and it cannot activate again before that entry has committed.
-func (e *Engine) confirmLeadership() {
-	if e.isLeader() {
+// stepDown ends the epoch. A node that still leads may have been deposed without knowing. So it proposes
+// an empty entry, and cannot activate again before that has committed. A membership change in flight takes
+// the place of that entry, because nothing may follow it.
+func (e *Engine) stepDown(why replica.Why) {
+	isChangeInFlight := e.table.applied < e.epoch.pipeline.changeIndex
+	e.endEpoch(why)
+	if e.isLeader() && !isChangeInFlight {
 		_ = e.raft.Propose(nil) // fails only for a node that no longer leads
 		e.drainRaft()           // or the leader would look idle for the rest of this step
 	}

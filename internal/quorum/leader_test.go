@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/raft/v3/raftpb"
+
 	"holdfast/internal/replica"
 )
 
@@ -85,5 +87,22 @@ func TestMembershipChangeWaitsForTheEntryThatEndsAnEpoch(t *testing.T) {
 	}
 	if assumed, committed := leader.stored.commitIndex(), leader.hardState.GetCommit(); assumed > committed {
 		t.Errorf("a restart would take entry %d for committed, but the last committed one is %d", assumed, committed)
+	}
+}
+
+func TestNoEntryFollowsAMembershipChangeWhenAnEpochEnds(t *testing.T) {
+	c := servingCluster(t)
+	leader := c.nodes[0]
+	c.dropMessage = func(m *pb.Message) bool { return m.GetType() == pb.MsgApp }
+	replaceLastNode(c)
+	c.run(leader.nodeCfg.FailureTimeout / 2)
+	change := leader.epoch.pipeline.changeIndex
+	if change <= leader.commitIndex {
+		t.Fatal("no membership change is in flight")
+	}
+	leader.disconnect()
+	c.run(2 * leader.nodeCfg.FailureTimeout)
+	if leader.epoch.active || leader.lastIndex() != change {
+		t.Errorf("active: %t; the log ends at %d, and the change is %d", leader.epoch.active, leader.lastIndex(), change)
 	}
 }
