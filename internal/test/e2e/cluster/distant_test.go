@@ -129,7 +129,7 @@ func (c *siteCluster) cli(n *siteNode, known []*siteNode, args ...string) (code 
 func (c *siteCluster) mustRun(n *siteNode, known []*siteNode, want string, args ...string) {
 	c.t.Helper()
 	code, output := c.cli(n, known, args...)
-	for deadline := time.Now().Add(siteTimeout); args[0] == "status" && strings.Contains(output, "slow disk") && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(siteTimeout); strings.Contains(output, "slow disk") && time.Now().Before(deadline); {
 		code, output = c.cli(n, known, args...) // one slow write on a busy machine is reported for ten seconds
 	}
 	if code != 0 || !strings.Contains(output, want) || strings.Contains(output, "WARNING") {
