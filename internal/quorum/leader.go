@@ -110,8 +110,8 @@ func (e *Engine) stepDownReason() replica.Why {
 }
 
 // stepDown ends the epoch. A node that still leads may have been deposed without knowing. So it proposes
-// an empty entry, and cannot activate again before that has committed. A membership change in flight takes
-// the place of that entry, because nothing may follow it.
+// an empty entry, and cannot activate again before that has committed. No entry may follow a membership
+// change in flight, so a deposed leader can then still activate briefly; it commits nothing.
 func (e *Engine) stepDown(why replica.Why) {
 	isChangeInFlight := e.table.applied < e.epoch.pipeline.changeIndex
 	e.endEpoch(why)
