@@ -130,6 +130,8 @@ func (c nativeTransport) do(ctx context.Context, r lockRequest) (lockResult, err
 		return lockResult{}, fmt.Errorf("not served: %v", reply)
 	case reply.Code == wire.CodeMismatch:
 		return lockResult{status: "mode-mismatch"}, nil
+	case reply.Code == wire.CodeLimit:
+		return lockResult{status: "limit"}, nil
 	}
 	result := lockResult{status: cmp.Or(nativeStatuses[reply.Status], string(reply.Message)), token: reply.Token, slot: nativeSlot(reply.Slot, reply.HasSlot)}
 	for h, rest, ok := wire.NextHolder(reply.Holders); ok; h, rest, ok = wire.NextHolder(rest) {
