@@ -131,3 +131,13 @@ func TestRepeatedFailbackAnnouncementCountsOnce(t *testing.T) {
 	announceAfter(n.nodeCfg.FailureTimeout-n.nodeCfg.Heartbeat, 2)
 	announceAfter(10*n.nodeCfg.FailureTimeout, 4) // another attempt
 }
+
+// The old leader repeats the announcement until it hears of the new term.
+func TestFailbackAnnouncementToTheActiveNodeDoesNotCount(t *testing.T) {
+	c := servingCluster(t)
+	n := c.nodes[0]
+	n.step(replica.Received{Link: n.mesh.Link(1), Data: replica.AppendMessage(nil, &replica.Activate{Why: replica.WhyFailback})})
+	if !n.mesh.FailbackDue(c.now.Add(-n.nodeCfg.FailbackDelay)) {
+		t.Error("the failback delay has grown")
+	}
+}

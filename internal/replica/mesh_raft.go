@@ -56,6 +56,9 @@ func (m *Mesh) HandleInput(in Input) (from Rank, body []byte) {
 	from, msg, _ := m.handleLinkInput(in)
 	switch msg := msg.(type) {
 	case *Activate:
+		if m.role == Active { // the old leader repeats it until it hears of the new term
+			break
+		}
 		isRepeated := m.isSwitchoverAnnounced() && m.announcedSwitchover.Why == msg.Why
 		m.announcedSwitchover, m.announcedAt = msg, m.now
 		if msg.Why == WhyFailback && !isRepeated { // count it even if the promotion comes late or never
