@@ -19,6 +19,7 @@ type epochState struct {
 	frozen           bool             // the node was told to park requests
 	memberToRemove   string           // the member that an operator wants removed
 	pipeline         pipeline
+	endIndex         uint64 // the last index of the log when the epoch ended; 0 while it lasts
 }
 
 // MayServe reports whether the node may decide requests. It needs no proof of
@@ -85,8 +86,12 @@ func (e *Engine) resumeService() {
 // mayActivate lets a new cluster serve only once it can survive the loss of a node.
 func (e *Engine) mayActivate() bool {
 	formed := !e.table.position.IsZero() || e.members.voterCount() >= MinVoters
-	return e.isIdleLeader() && e.table.complete && formed && e.majorityAlive() && !e.diskStalled()
+	return e.isIdleLeader() && e.table.complete && formed && e.majorityAlive() && !e.diskStalled() && !e.mustProveLeadership()
 }
+
+// mustProveLeadership reports whether the log has not grown since an epoch ended. A node that still leads
+// may have been deposed without knowing, so it commits a new entry before it activates again.
+func (e *Engine) mustProveLeadership() bool { return e.lastIndex() == e.epoch.endIndex }
 
 func (e *Engine) beginEpoch(in replica.Activated) {
 	e.epoch = epochState{active: true, term: e.hardState.GetTerm(), position: replica.Position{Epoch: in.Epoch}, batchAwaited: true}
@@ -109,21 +114,9 @@ func (e *Engine) stepDownReason() replica.Why {
 	return 0
 }
 
-// stepDown ends the epoch. A node that still leads may have been deposed without knowing. So it proposes
-// an empty entry, and cannot activate again before that has committed. No entry may follow a membership
-// change in flight, so a deposed leader can then still activate briefly; it commits nothing.
-func (e *Engine) stepDown(why replica.Why) {
-	isChangeInFlight := e.table.applied < e.epoch.pipeline.changeIndex
-	e.endEpoch(why)
-	if e.isLeader() && !isChangeInFlight {
-		_ = e.raft.Propose(nil) // fails only for a node that no longer leads
-		e.drainRaft()           // or the leader would look idle for the rest of this step
-	}
-}
-
 func (e *Engine) endEpoch(why replica.Why) {
 	speculative := e.epoch.position != e.table.position
-	e.epoch = epochState{}
+	e.epoch = epochState{endIndex: e.lastIndex()}
 	if why == replica.WhyDiskStalled {
 		e.disk.silentUntil = e.now.Add(e.nodeCfg.FailureTimeout * 3 / 2)
 	}

@@ -56,6 +56,36 @@ func TestLeaderDeposedDuringAStallDoesNotActivate(t *testing.T) {
 	}
 }
 
+// The new entry has to wait for the change, which a majority had acknowledged before the stall.
+func TestLeaderDeposedDuringAMembershipChangeDoesNotActivate(t *testing.T) {
+	c := servingCluster(t)
+	fresh := c.addNode()
+	for _, n := range c.nodes[:3] {
+		n.stop()
+	}
+	for _, n := range c.nodes[:3] {
+		n.start()
+	}
+	c.run(10 * time.Second)
+	old := c.nodes[0]
+	old.slowDisk, old.activations = true, 0
+	fresh.start()
+	c.run(300 * time.Millisecond)
+	fresh.stop()
+	if old.epoch.pipeline.changeIndex <= old.commitIndex {
+		t.Fatal("no membership change is in flight")
+	}
+	c.run(2*old.nodeCfg.FailureTimeout - 300*time.Millisecond)
+	if !old.isLeader() || !c.nodes[1].MayServe(c.now) {
+		t.Fatal("the first node is not a deposed leader that is unaware of it")
+	}
+	old.sync()
+	c.run(3 * time.Second)
+	if old.activations > 0 || !old.Synced() {
+		t.Errorf("%d activations; in sync: %t", old.activations, old.Synced())
+	}
+}
+
 func TestLeaderServesAgainIfNobodyReplacedIt(t *testing.T) {
 	c, leader := cutOffLeader(t, 3*time.Second, 0, 1, 2)
 	term := leader.hardState.GetTerm()

@@ -93,6 +93,8 @@ func (e *Engine) propose() {
 		must(e.raft.ProposeConfChange(change))
 	} else if e.batchDue() || e.checkpointDue() {
 		e.proposeBatch()
+	} else if e.mustProveLeadership() {
+		must(e.raft.Propose(nil))
 	}
 	e.drainRaft()
 }
