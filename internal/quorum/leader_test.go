@@ -136,3 +136,50 @@ func TestNoEntryFollowsAMembershipChangeWhenAnEpochEnds(t *testing.T) {
 		t.Errorf("active: %t; the log ends at %d, and the change is %d", leader.epoch.active, leader.lastIndex(), change)
 	}
 }
+
+// An append would restart the followers' timers, and so delay the election.
+func TestStalledLeaderStaysSilentWhenItsDiskIsBack(t *testing.T) {
+	c := servingCluster(t)
+	old := c.nodes[0]
+	old.slowDisk = true
+	old.replicateEvent()
+	c.run(old.nodeCfg.FailureTimeout)
+	if old.epoch.active || !old.isLeader() {
+		t.Fatal("the first node is not a leader whose epoch has ended")
+	}
+	c.dropMessage = func(m *pb.Message) bool {
+		if m.GetFrom() == old.id.Member {
+			t.Errorf("the stalled leader has sent %v", m.GetType())
+		}
+		return false
+	}
+	old.sync()
+	c.run(old.nodeCfg.FailureTimeout)
+	if !c.nodes[1].MayServe(c.now) {
+		t.Errorf("the second node has not taken over: %s", c.nodes[1].IneligibleReason())
+	}
+}
+
+// A successor has replaced its uncommitted entries, so its log is shorter than when its epoch ended.
+func TestReelectedLeaderDoesNotRefillItsLog(t *testing.T) {
+	c := servingCluster(t)
+	old, successor := c.nodes[0], c.nodes[1]
+	old.disconnect()
+	for range 10 {
+		old.epoch.pipeline.shortestCommit = time.Second // opens the window
+		old.Barrier()
+		old.step(replica.Tick{})
+	}
+	c.run(3 * time.Second)
+	old.connect()
+	c.run(time.Second)
+	before := old.lastIndex()
+	if before+2 >= old.epoch.endIndex {
+		t.Fatalf("the log ends at %d, and the epoch ended at %d", before, old.epoch.endIndex)
+	}
+	successor.step(replica.SwitchoverRequested{To: old.rank})
+	c.run(time.Second)
+	if added := old.lastIndex() - before; !old.MayServe(c.now) || added != 2 { // the first of the term and of the epoch
+		t.Errorf("%d new entries; active: %t", added, old.MayServe(c.now))
+	}
+}

@@ -141,3 +141,15 @@ func TestFailbackAnnouncementToTheActiveNodeDoesNotCount(t *testing.T) {
 		t.Error("the failback delay has grown")
 	}
 }
+
+// A successor can start to rebuild its table after it was chosen.
+func TestFailbackAnnouncementToAJoiningNodeCounts(t *testing.T) {
+	c := newCluster(t)
+	n := c.nodes[0]
+	n.start()
+	c.nodes[1].start()
+	n.step(replica.Received{Link: n.mesh.Link(1), Data: replica.AppendMessage(nil, &replica.Activate{Why: replica.WhyFailback})})
+	if role := n.mesh.Status().Role; role != replica.Joining || n.mesh.FailbackDue(c.now.Add(-n.nodeCfg.FailbackDelay)) {
+		t.Errorf("the failback delay has not grown; role: %v", role)
+	}
+}
