@@ -240,23 +240,40 @@ func (c *siteCluster) churn(n *siteNode, count int) {
 	if err := p.Hello(ctx); err != nil {
 		c.t.Fatal(err)
 	}
-	responses := make([]<-chan wire.Reply, count)
 	key := func(i int) string { return fmt.Sprintf("batch/%0400d", i) }
-	for i := range responses {
-		responses[i], _ = p.Send(harness.Try(key(i), 10*time.Minute)) // Await reports a failure
+	var acquires, releases []wire.Request
+	for i := range count {
+		acquires = append(acquires, harness.Try(key(i), 10*time.Minute))
 	}
-	for i, response := range responses {
-		grant, err := p.Await(ctx, response)
-		if err != nil || grant.Token == 0 {
-			c.t.Fatalf("acquire %d: status %c, %v", i, grant.Status, err)
+	for i, grant := range c.exchangeAll(ctx, p, acquires) {
+		if grant.Token == 0 {
+			c.t.Fatalf("acquire %d: status %c", i, grant.Status)
 		}
 		if i%8 != 0 {
-			responses[i], _ = p.Send(harness.Release(key(i), grant.Token))
+			releases = append(releases, harness.Release(key(i), grant.Token))
 		}
 	}
-	if _, err := p.Await(ctx, responses[count-1]); err != nil {
-		c.t.Fatal(err)
+	c.exchangeAll(ctx, p, releases)
+}
+
+// exchangeAll pipelines the requests in groups. p reads nothing while it sends, and a node disconnects a
+// client that leaves too many responses unread.
+func (c *siteCluster) exchangeAll(ctx context.Context, p *harness.Pipeline, requests []wire.Request) (replies []wire.Reply) {
+	c.t.Helper()
+	for group := range slices.Chunk(requests, 1000) {
+		responses := make([]<-chan wire.Reply, len(group))
+		for i, r := range group {
+			responses[i], _ = p.Send(r) // Await reports a failure
+		}
+		for _, response := range responses {
+			reply, err := p.Await(ctx, response)
+			if err != nil {
+				c.t.Fatalf("request %d: %v", len(replies), err)
+			}
+			replies = append(replies, reply)
+		}
 	}
+	return replies
 }
 
 // heldAt returns the number of locks in the table of n.
