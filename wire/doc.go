@@ -85,7 +85,7 @@
 //	                                                           active str, max_key u16, default_lease_ms u32, max_lease_ms u32,
 //	                                                           software str, active node str, http str,
 //	                                                           features u32 (see Features) and grace_ms u32,
-//	                                                           optionally cluster str (see Reply.Cluster)
+//	                                                           optionally cluster str and then peers str (see Reply)
 //	A      A       granted                                     token u64, lease_ms u32: what is left of it, rounded down;
 //	                                                           slot u16 if the grant has one or an epoch follows (65535 = none);
 //	                                                           epoch u64 (optional, 0 = none, see Reply.Epoch);

@@ -45,6 +45,7 @@ type frameFields struct {
 	Software       *string         `json:"software,omitempty"`
 	ActiveNode     *string         `json:"active_node,omitempty"`
 	Cluster        string          `json:"cluster,omitempty"`
+	Peers          string          `json:"peers,omitempty"`
 	Detail         string          `json:"detail,omitempty"`
 	Nodes          *string         `json:"nodes,omitempty"`
 	HTTP           *string         `json:"http,omitempty"`
@@ -201,7 +202,7 @@ func (f *frameFields) toRequest() *Request {
 }
 
 func replyFields(r *Reply) *frameFields {
-	f := &frameFields{Op: string(rune(r.Op)), Status: letterOf(r.Status), ID: r.ID, Key: string(r.Key), Cluster: string(r.Cluster), Epoch: r.Epoch,
+	f := &frameFields{Op: string(rune(r.Op)), Status: letterOf(r.Status), ID: r.ID, Key: string(r.Key), Cluster: string(r.Cluster), Peers: string(r.Peers), Epoch: r.Epoch,
 		MoreSlots: unpackSlots(r.MoreSlots), Used: r.Used, Detail: string(r.Detail), Resource: string(r.Resource), DisabledFor: string(r.DisabledFor)}
 	switch kindOf(r.Op, r.Status) {
 	case kindWelcome:
@@ -253,7 +254,7 @@ func (f *frameFields) toReply() *Reply {
 		Version: derefOrZero(f.Version), Role: Role(byteOf(f.Role)), MaxKey: derefOrZero(f.MaxKey),
 		DefaultLeaseMS: derefOrZero(f.DefaultLeaseMS), MaxLeaseMS: derefOrZero(f.MaxLeaseMS),
 		Software: bytesOf(f.Software), ActiveNode: bytesOf(f.ActiveNode),
-		Nodes: nodes, Cluster: cluster, HTTP: http, Features: derefOrZero(f.Features), GraceMS: derefOrZero(f.GraceMS),
+		Nodes: nodes, Cluster: cluster, Peers: append([]byte(nil), f.Peers...), HTTP: http, Features: derefOrZero(f.Features), GraceMS: derefOrZero(f.GraceMS),
 		HasSlot: f.Slot != nil, Slot: derefOrZero(f.Slot), Cursor: derefOrZero(f.Cursor), Total: derefOrZero(f.Total),
 		Slots: derefOrZero(f.Slots), Shared: derefOrZero(f.Shared), Holders: listOf(f.Holders), Epoch: f.Epoch,
 		MoreSlots: packSlots(f.MoreSlots), Used: f.Used, Detail: append([]byte(nil), f.Detail...),

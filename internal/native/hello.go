@@ -78,7 +78,8 @@ func (c *conn) openSession(r *wire.Request, caller *auth.Caller) {
 	c.answersChallenges, c.challenge.confirmed = r.Options&wire.OptionChallenge != 0, c.srv.possibleTakeovers()
 	st, active := c.srv.cfg.Node.Status(), c.srv.activeNode()
 	hello := welcomeReply(&st, active, c.srv.cfg.Software, r.ID)
-	hello.HTTP, hello.Cluster = []byte(c.srv.cfg.HTTP), []byte(c.srv.cfg.Node.NodeList().Cluster)
+	list := c.srv.cfg.Node.NodeList()
+	hello.HTTP, hello.Cluster, hello.Peers = []byte(c.srv.cfg.HTTP), []byte(list.Cluster), []byte(list.Peers)
 	if c.isTunnel { // clients expect the instance ID at the end
 		hello.HTTP = []byte(strings.Replace(c.srv.cfg.HTTP, " #", " "+wire.TunnelMark+" #", 1))
 	}
