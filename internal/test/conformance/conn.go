@@ -134,7 +134,7 @@ func (c *conn) sendWelcomeLocked(r *request) {
 		Addr: []byte(n.activeAddr), ActiveNode: []byte(n.activeName), MaxKey: wire.MaxKeyBytes,
 		DefaultLeaseMS: cmp.Or(uint32(n.defaultLease.Milliseconds()), defaultLeaseMS), MaxLeaseMS: maxLeaseMS, Software: []byte("holdfast-conformance"),
 		Features: n.features, GraceMS: uint32(n.reattachGrace.Milliseconds()),
-		HTTP: []byte(n.httpField), Cluster: []byte(n.cluster),
+		HTTP: []byte(n.httpField), Cluster: []byte(n.cluster), Peers: []byte(n.peers),
 	})
 }
 

@@ -48,6 +48,8 @@ type node struct {
 	defaultLease  time.Duration // 0 = defaultLeaseMS
 	httpField     string        // the welcome's http field, which ends in the instance ID
 	cluster       string        // the cluster ID in the welcome
+	peers         string        // the peers in the welcome
+	welcomeDelay  time.Duration // as for a distant node
 	acceptMode    acceptMode
 	backend       *node        // receives new connections, as behind a load balancer; nil = this node
 	listener      net.Listener // nil while dials are refused
@@ -117,7 +119,11 @@ func (n *node) handleConn(nc *net.TCPConn) {
 		c.resetLocked()
 		return
 	}
-	w.wg.Go(c.readLoop)
+	delay := n.welcomeDelay
+	w.wg.Go(func() {
+		time.Sleep(delay)
+		c.readLoop()
+	})
 }
 
 // becomeActive makes n the active node.
@@ -161,6 +167,20 @@ func (n *node) setIDs(instance, cluster string) {
 	n.net.mu.Lock()
 	defer n.net.mu.Unlock()
 	n.httpField, n.cluster = n.addr+" #"+instance, cluster
+}
+
+// setPeers sets the peers that n states in later welcomes.
+func (n *node) setPeers(peers string) {
+	n.net.mu.Lock()
+	defer n.net.mu.Unlock()
+	n.peers = peers
+}
+
+// delayWelcomes makes n wait for d before it reads from a new connection.
+func (n *node) delayWelcomes(d time.Duration) {
+	n.net.mu.Lock()
+	defer n.net.mu.Unlock()
+	n.welcomeDelay = d
 }
 
 // balanceTo hands new connections to n's address over to backend, as a load balancer would.

@@ -10,7 +10,7 @@ func Rules() []Rule {
 	required := slices.Concat(
 		driverRules, connectionRules, connSelectionRules, pipeliningRules, redirectRules, dropRules, releaseRules, cancelRules, leaseRules, extendRules, pingRules,
 		extendOrderingRules, boundRules, replacementRules, ticketRules, replayRules, challengeRules, foreignNodeRules, holdersRules, weightRules,
-		oldNodeRules, foreignRedirectRules, conflictRules, defaultRules, maxHoldRules, standaloneRules, poolRules,
+		oldNodeRules, foreignRedirectRules, conflictRules, defaultRules, maxHoldRules, standaloneRules, twoClusterRules, byTokenRules, poolRules,
 	)
 	recommended := slices.Concat(
 		echoRules, attemptRules, inDoubtRules, abandonedRules, unansweredRules, nodeListRules, frozenNodeRules, redialRules, outageRules, poolMessageRules,

@@ -80,6 +80,11 @@ func (s *session) handleCommand(cmd *lines.Command) {
 			state, err := s.client.Holders(context.Background(), cmd.Key)
 			s.respondHolders(cmd.ID, state, err)
 		})
+	case lines.OpExtendToken:
+		s.wg.Go(func() {
+			_, err := s.client.Extend(context.Background(), cmd.Key, cmd.Token, fromMillis(cmd.LeaseMS))
+			s.respond(cmd.ID, err)
+		})
 	case lines.OpFollow:
 		s.handleFollow(cmd)
 	case lines.OpDisable:
@@ -118,7 +123,7 @@ func (s *session) handleNew(cmd *lines.Command) {
 		return
 	}
 	s.client = c
-	s.writeLine(&lines.Response{ID: cmd.ID, OK: true, Ops: []string{lines.OpHolders, lines.OpFollow, lines.CapabilityWeight, lines.CapabilityBlock, lines.CapabilityMaxHold, lines.CapabilityPools}})
+	s.writeLine(&lines.Response{ID: cmd.ID, OK: true, Ops: []string{lines.OpExtendToken, lines.OpHolders, lines.OpFollow, lines.CapabilityWeight, lines.CapabilityBlock, lines.CapabilityMaxHold, lines.CapabilityPools}})
 }
 
 func (s *session) handleAcquire(cmd *lines.Command) {

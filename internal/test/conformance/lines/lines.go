@@ -32,6 +32,8 @@ type Command struct {
 	Resource string `json:"resource,omitempty"` // acquire: the pattern; disable, enable: the name
 	Reason   string `json:"reason,omitempty"`   // disable
 
+	Token uint64 `json:"token,omitempty"` // extend-token, which uses Key and LeaseMS too
+
 	Lock   int `json:"lock,omitempty"`   // release, extend, held: the id of the acquire
 	Target int `json:"target,omitempty"` // cancel: the id of the acquire
 }
@@ -55,8 +57,9 @@ const (
 // Optional values of Command.Op. The suite sends one only if the response to OpNew lists it in Ops,
 // so that a driver never gets a command that is newer than itself.
 const (
-	OpHolders = "holders"
-	OpFollow  = "follow" // wait for the next state from the key's follower, which the first such command creates
+	OpExtendToken = "extend-token"
+	OpHolders     = "holders"
+	OpFollow      = "follow" // wait for the next state from the key's follower, which the first such command creates
 )
 
 // CapabilityWeight, in Response.Ops, says that the driver passes on Command.Weight, and reports
