@@ -63,6 +63,19 @@ var outageRules = []scenario{
 			b.sleep(time.Second) // a try may join an attempt that has only just begun
 		})
 	}},
+	{22, "a try outlasts the loss of a node that was only named as active", "for 2 s, 6 s after the switchover to it", func(b *testbed) {
+		n := b.startNodes(2)
+		b.connectClient(defaultOptions, n...)
+		n[1].becomeActive()
+		n[0].loseQuorum()
+		for _, c := range n[0].openConns() {
+			c.push(wire.Reply{Op: wire.OpMoved, Addr: []byte(n[1].addr), Node: []byte(n[1].name)})
+		}
+		b.sleep(6 * time.Second)
+		n[1].crash()
+		b.sleep(settleDelay)
+		b.expectPending(b.startAcquire("failover", withWait(0)), 2*time.Second)
+	}},
 	{22, "an unlimited wait that has never reached a node fails", "no-active within 15 s", func(b *testbed) {
 		n := b.startNodes(1)[0]
 		n.crash()

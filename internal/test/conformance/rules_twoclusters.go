@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"time"
 
 	"holdfast/internal/test/conformance/lines"
@@ -39,6 +40,20 @@ var twoClusterRules = []scenario{
 		n[1].crash()
 		b.sleep(time.Second)
 		b.acquireAndGrant("jobs", longLease, withWait(0))
+	}},
+	{21, "a second listed cluster that was still starting is noticed", "its ID comes in the push N", func(b *testbed) {
+		n := b.startTwoClusters()
+		n[1].setIDs(otherInstance, "")
+		n[1].setRole(wire.RoleJoining, nil)
+		b.connectClient(lines.Options{ReconnectMS: 300}, n...)
+		n[1].setIDs(otherInstance, otherCluster)
+		n[1].becomeActive()
+		for _, c := range n[1].openConns() {
+			b.needHelloOption(c, wire.OptionNodes, "NODES")
+			c.push(wire.Reply{Op: wire.OpNodes, Nodes: fmt.Appendf(nil, "n2=%s#%s", n[1].addr, otherInstance), Cluster: []byte(otherCluster)})
+		}
+		b.sleep(time.Second)
+		b.expectError(b.startAcquire("jobs", withWait(0)), 7*time.Second, lines.ErrNoActive)
 	}},
 	{21, "cluster IDs may differ between peers that were never linked", "", func(b *testbed) {
 		b.expectUsedWithPeers("", "n1 n3")
