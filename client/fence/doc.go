@@ -6,8 +6,7 @@
 //
 //   - [Guard] is for a resource behind one process: a device, a cache, a proxy.
 //   - [Transact] and [Claim] are for PostgreSQL; [Updated] is for a token column in your own table.
-//   - [UpdateEnvelope] is for object stores with conditional writes, including S3. [Update] adds nothing to the body, but is
-//     not safe on S3.
+//   - [UpdateEnvelope] is for object stores with conditional writes, including S3.
 //
 // A new holder must raise the fence before it reads what it will change, or write conditionally on what it read. Otherwise
 // a stale holder can write in between, and that update is lost.

@@ -24,15 +24,19 @@ type envelope struct {
 
 var errAlreadyWritten = errors.New("an earlier attempt succeeded")
 
-// UpdateEnvelope is [Update] for any store with conditional writes, including S3. It puts one line before the payload:
+// UpdateEnvelope replaces an object with the result of change, or returns a *StaleError if a later holder has written it.
+// After a concurrent write it calls change again. change gets nil for a missing object; its error ends the update.
+// It works on any store with conditional writes, including S3, and puts one line before the payload:
 //
 //	holdfast-fence/1 {"token":16,"seq":2,"writes":["…","…"]}
 //
 // The line makes every body, and so every ETag, unique. It also identifies the last 64 writes, so a Put that was repeated
 // after a lost response is recognized as a success; after more writes than that the result is [ErrUncertain].
 //
-// change sees and returns only the payload. An object without an envelope, such as one that Update wrote, keeps its fence
-// and is converted. Before that, make all readers use [Payload] or skip the line, and stop writers that use Update.
+// change sees and returns only the payload. An object without an envelope keeps the fence in its metadata, and is
+// converted. Before that, make all readers use [Payload] or skip the line, and stop all other writers.
+//
+// Store a large object under a name that is never reused, and update a small one that points to it.
 func UpdateEnvelope(ctx context.Context, s Store, name string, token uint64, change func(old []byte) ([]byte, error)) error {
 	id := rand.Text()[:16]
 	var sentSeq uint64

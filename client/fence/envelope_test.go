@@ -35,11 +35,17 @@ func appendText(text string) func([]byte) ([]byte, error) {
 	return func(old []byte) ([]byte, error) { return append(old, text...), nil }
 }
 
+// createPlain creates an object without an envelope, whose fence is only in its metadata.
+func createPlain(ctx context.Context, s fence.Store, name string, token uint64, change func([]byte) ([]byte, error)) error {
+	body, _ := change(nil)
+	return s.Put(ctx, name, fence.Object{Body: body, Token: token})
+}
+
 func TestUnchangedPayloadRaisesTheFence(t *testing.T) { checkUnchangedPayload(t, newFakeS3) }
 
 // A reads, B writes the same payload with a higher token, A writes.
 func checkUnchangedPayload(t *testing.T, newStore func(*testing.T) fence.Store) {
-	for _, create := range []updateFunc{fence.Update, fence.UpdateEnvelope} {
+	for _, create := range []updateFunc{createPlain, fence.UpdateEnvelope} {
 		ctx, s := t.Context(), newStore(t)
 		checkErr(t, create(ctx, s, "o", 1, appendText("a")), nil)
 		checkErr(t, fence.UpdateEnvelope(ctx, s, "o", 8, func([]byte) ([]byte, error) {
@@ -69,20 +75,13 @@ func (s *retryingStore) Put(ctx context.Context, name string, o fence.Object) er
 func TestRepeatedPutAppliesOnce(t *testing.T) { checkRepeatedPut(t, newFakeS3) }
 
 func checkRepeatedPut(t *testing.T, newStore func(*testing.T) fence.Store) {
-	for _, c := range []struct {
-		update      updateFunc
-		laterWrites int
-		want        error
-	}{
-		{fence.Update, 0, fence.ErrUncertain},
-		{fence.UpdateEnvelope, 0, nil}, {fence.UpdateEnvelope, 63, nil}, {fence.UpdateEnvelope, 64, fence.ErrUncertain},
-	} {
+	for laterWrites, want := range map[int]error{0: nil, 63: nil, 64: fence.ErrUncertain} {
 		s := newStore(t)
-		checkErr(t, c.update(t.Context(), &retryingStore{s, func() {
-			for range c.laterWrites {
-				checkErr(t, c.update(t.Context(), s, "o", 16, appendText("")), nil)
+		checkErr(t, fence.UpdateEnvelope(t.Context(), &retryingStore{s, func() {
+			for range laterWrites {
+				checkErr(t, fence.UpdateEnvelope(t.Context(), s, "o", 16, appendText("")), nil)
 			}
-		}}, "o", 8, appendText("a")), c.want)
+		}}, "o", 8, appendText("a")), want)
 		if got := readPayload(t, s); got != "a" {
 			t.Errorf("payload %q", got)
 		}
@@ -91,14 +90,11 @@ func checkRepeatedPut(t *testing.T, newStore func(*testing.T) fence.Store) {
 
 func TestConversionToAnEnvelope(t *testing.T) {
 	ctx, s := t.Context(), newFakeS3(t)
-	checkErr(t, fence.Update(ctx, s, "o", 16, appendText("a\n")), nil)
-	if o, _ := s.Get(ctx, "o"); string(o.Body) != "a\n" {
-		t.Errorf("Update stored %q", o.Body)
-	}
+	checkErr(t, createPlain(ctx, s, "o", 16, appendText("a\n")), nil)
 	checkErr(t, fence.UpdateEnvelope(ctx, s, "o", 8, appendText("stale")), fence.ErrStale)
 	checkErr(t, fence.UpdateEnvelope(ctx, s, "o", 16, appendText("b")), nil)
-	if err := fence.Update(ctx, s, "o", 24, appendText("c")); err == nil || readPayload(t, s) != "a\nb" {
-		t.Errorf("Update of an envelope: %v, payload %q", err, readPayload(t, s))
+	if got := readPayload(t, s); got != "a\nb" {
+		t.Errorf("payload %q", got)
 	}
 	if _, err := fence.Payload([]byte("holdfast-fence/1 {\nx")); err == nil {
 		t.Error("a damaged envelope was accepted")

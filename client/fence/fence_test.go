@@ -32,7 +32,6 @@ func newResources(t *testing.T, db *sql.DB) map[string]resource {
 		"Guard":          guardResource(t),
 		"Transact":       transactResource(t, db),
 		"Updated":        updatedResource(t, db),
-		"Update":         objectResource(t, newFakeS3(t), fence.Update),
 		"UpdateEnvelope": objectResource(t, newFakeS3(t), fence.UpdateEnvelope),
 	}
 }

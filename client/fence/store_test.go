@@ -120,12 +120,12 @@ func TestUpdateGivesUp(t *testing.T) {
 		conflictingStore{}: `put object "o": the object has changed 100 times in a row: does somebody write it without the lock?`,
 		diskFullStore{}:    `put object "o": disk full`,
 	} {
-		if err := fence.Update(t.Context(), store, "o", 1, same); err == nil || err.Error() != want {
+		if err := fence.UpdateEnvelope(t.Context(), store, "o", 1, same); err == nil || err.Error() != want {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}
 	broken := errors.New("broken")
-	if err := fence.Update(t.Context(), diskFullStore{}, "o", 1, func([]byte) ([]byte, error) { return nil, broken }); err != broken {
+	if err := fence.UpdateEnvelope(t.Context(), diskFullStore{}, "o", 1, func([]byte) ([]byte, error) { return nil, broken }); err != broken {
 		t.Errorf("got %v", err)
 	}
 }

@@ -1,4 +1,4 @@
-// This program prints what the package fence stores: its table, and objects with the fencing token 20.
+// This program prints what the package fence stores: its table, and an object with the fencing token 20.
 package main
 
 import (
@@ -20,16 +20,12 @@ func (s store) Put(_ context.Context, name string, o fence.Object) error {
 	return nil
 }
 
-type updateFunc func(context.Context, fence.Store, string, uint64, func([]byte) ([]byte, error)) error
-
 func main() {
 	objects := store{}
-	for name, update := range map[string]updateFunc{"plain": fence.Update, "envelope": fence.UpdateEnvelope} {
-		for _, token := range []uint64{10, 20} {
-			err := update(context.Background(), objects, name, token, func(old []byte) ([]byte, error) { return append(old, "line\n"...), nil })
-			if err != nil {
-				log.Fatal(err)
-			}
+	for _, token := range []uint64{10, 20} {
+		err := fence.UpdateEnvelope(context.Background(), objects, "envelope", token, func(old []byte) ([]byte, error) { return append(old, "line\n"...), nil })
+		if err != nil {
+			log.Fatal(err)
 		}
 	}
 	if err := json.NewEncoder(os.Stdout).Encode(map[string]any{"Table": fence.CreateTable, "Objects": objects}); err != nil {
