@@ -91,6 +91,7 @@ func (m *multiAcquire) run() (Locks, error) {
 func (m *multiAcquire) tryKeys(keys []string) (Locks, error) {
 	sp := m.spec
 	sp.flags |= wire.FlagTry
+	sp.waitsIfTaken = true
 	return m.c.tryEach(m.ctx, keys, &sp, m.until)
 }
 

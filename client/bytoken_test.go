@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/clientside/shortening"
 	"holdfast/internal/test/fakeserver"
 	"holdfast/wire"
 )
@@ -26,7 +27,7 @@ func TestByTokenWithFirstAddressUnresponsive(t *testing.T) {
 		h.checkErr(c.Release(ctx, "jobs", token), ErrNotHeld)
 		_, err := c.Extend(ctx, "jobs", token, 0)
 		h.checkErr(err, ErrNotHeld)
-		h.checkElapsed(began, 0, 0)
+		h.checkElapsed(began, listCheckTime, 0)
 	})
 }
 
@@ -34,12 +35,28 @@ func TestByTokenKeepsOwnLockCorrect(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
 		c := h.dial()
 		l := h.acquire("jobs")
-		if lease, err := c.Extend(h.Context(), "jobs", l.Token(), time.Second); err != nil || lease != time.Second || time.Until(l.Until()) != lease {
+		if lease, err := c.Extend(h.Context(), "jobs", l.Token(), time.Hour); err != nil || lease != time.Hour || time.Until(l.Until()) != lease {
 			h.Errorf("Extend: %v, %v; %v left", lease, err, time.Until(l.Until()))
 		}
 		h.checkErr(c.Release(h.Context(), "jobs", l.Token()))
 		h.checkErr(l.Err(), ErrReleased)
 		h.checkAllFree("jobs")
+	})
+}
+
+func TestByTokenShortensOnlyForTheRedisProxy(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		c, token := h.dial(), h.table().Take("jobs", time.Hour)
+		for _, step := range []struct {
+			ctx  context.Context
+			want time.Duration
+		}{{h.Context(), time.Hour}, {shortening.Allow(h.Context()), time.Second}} {
+			_, err := c.Extend(step.ctx, "jobs", token, time.Second)
+			h.checkErr(err)
+			if state, err := c.Holders(h.Context(), "jobs"); err != nil || state.Holders[0].Lease != step.want {
+				h.Errorf("%+v, %v; want a lease of %v", state, err, step.want)
+			}
+		}
 	})
 }
 

@@ -50,7 +50,7 @@ func TestOneCrashCountsAsOneDrop(t *testing.T) {
 }
 
 // Every acquire gets its connection cut.
-func TestAcquireGivesUpInACrashLoop(t *testing.T) {
+func TestTryGivesUpInACrashLoop(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprintf("%d nodes", nodes), func(t *testing.T) {
 			inBubble(t, nodes, func(h *harness) {
@@ -66,7 +66,7 @@ func TestAcquireGivesUpInACrashLoop(t *testing.T) {
 					return true
 				})
 				h.dial()
-				_, err := h.client.Acquire(h.Context(), "jobs", WithWait(time.Hour))
+				_, err := h.client.TryAcquire(h.Context(), "jobs")
 				h.checkErr(err, ErrNoActive)
 				if got, want := requests.Load(), int64(1+max(2, nodes)); got != want {
 					h.Errorf("%d tries, want %d", got, want)
@@ -80,7 +80,7 @@ func TestAcquireGivesUpInACrashLoop(t *testing.T) {
 }
 
 // Each connection is replaced before the other one drops.
-func TestAcquireGivesUpIfConnectionsEndInTurn(t *testing.T) {
+func TestTryGivesUpIfConnectionsEndInTurn(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
 		h.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
 			if r.Op == wire.OpAcquire {
@@ -90,7 +90,7 @@ func TestAcquireGivesUpIfConnectionsEndInTurn(t *testing.T) {
 		})
 		h.dial(WithReconnect(10 * time.Millisecond))
 		began := time.Now()
-		_, err := h.client.Acquire(h.Context(), "jobs", WithWait(time.Hour))
+		_, err := h.client.TryAcquire(h.Context(), "jobs")
 		h.checkErr(err, ErrNoActive)
 		h.checkElapsed(began, 300*time.Millisecond, 400*time.Millisecond)
 	})
@@ -123,7 +123,7 @@ func TestEachCrashCountsAsOneDrop(t *testing.T) {
 
 // The welcome is slow, so each try uses a connection that was open at the previous drop. Every
 // second one was opened after the last drop that counted.
-func TestAcquireGivesUpIfConnectionsOverlap(t *testing.T) {
+func TestTryGivesUpIfConnectionsOverlap(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
 		h.dial(WithReconnect(10 * time.Millisecond))
 		h.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
@@ -139,7 +139,7 @@ func TestAcquireGivesUpIfConnectionsOverlap(t *testing.T) {
 			return true
 		})
 		began := time.Now()
-		_, err := h.client.Acquire(h.Context(), "jobs", WithWait(time.Minute))
+		_, err := h.client.TryAcquire(h.Context(), "jobs")
 		h.checkErr(err, ErrNoActive)
 		h.checkElapsed(began, 550*time.Millisecond, 100*time.Millisecond)
 	})

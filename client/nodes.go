@@ -59,6 +59,9 @@ func (c *Client) setNodes(n *conn, list, cluster string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.nodeSearch.nodes = nodes
+	if err := c.checkOneClusterLocked(n.identity()); err != nil && !n.endpoint.discovered { // it had no ID at first
+		n.close(err)
+	}
 	c.noteOwnPortLocked(n)
 	c.updateUsableLocked()
 }

@@ -100,7 +100,7 @@ func TestForeignServerAtReportedAddressIsNotUsed(t *testing.T) {
 		h.acquire("jobs")
 		h.net.SetMode("n1:7620", fakeserver.Refusing)
 		h.nodes[0].CutAll()
-		_, err := h.client.Acquire(h.Context(), "jobs", WithWait(time.Hour))
+		_, err := h.client.TryAcquire(h.Context(), "jobs")
 		h.checkErr(err, ErrNoActive)
 		if requests := stranger.Requests(); len(requests) > 0 || len(stranger.Conns()) == 0 {
 			h.Errorf("the stranger got %v on %d connections", requests, len(stranger.Conns()))
@@ -194,7 +194,7 @@ func TestFollowConfiguredDialsNoListedNode(t *testing.T) {
 		h.client = h.newClient([]string{"n1"}, WithFollow(FollowConfigured))
 		h.release(h.acquire("jobs"))
 		activeFailures["crash"](h)
-		_, err := h.client.Acquire(h.Context(), "jobs", WithWait(time.Hour))
+		_, err := h.client.TryAcquire(h.Context(), "jobs")
 		h.checkErr(err, ErrNoActive)
 		if dials := h.countDials("n2:7620") + h.countDials("n3:7620"); dials > 0 {
 			h.Errorf("%d dials of addresses that were not configured", dials)

@@ -150,7 +150,7 @@ func TestSlowLookupDelaysNoOtherAddress(t *testing.T) {
 			}
 		})
 		h.acquire("jobs")
-		h.checkElapsed(began, 0, 0)
+		h.checkElapsed(began, listCheckTime, 0)
 	})
 }
 

@@ -137,7 +137,7 @@ func TestWhatEndsAWaitInAnOutage(t *testing.T) {
 		end  func(h *harness, cancel func())
 		want []error
 	}{
-		"its own limit": {[]AcquireOption{WithWait(time.Hour)}, func(*harness, func()) {}, []error{ErrNoActive}},
+		"its own limit": {[]AcquireOption{WithWait(90 * time.Second)}, func(*harness, func()) {}, []error{ErrNotAcquired, ErrNoActive}},
 		"deadline":      {nil, func(*harness, func()) { time.Sleep(time.Minute) }, []error{ErrNotAcquired, ErrNoActive, context.DeadlineExceeded}},
 		"cancellation":  {nil, func(_ *harness, cancel func()) { cancel() }, []error{ErrNotAcquired, ErrNoActive, context.Canceled}},
 		"Close":         {nil, func(h *harness, _ func()) { h.client.Close() }, []error{ErrClosed}},

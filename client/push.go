@@ -31,6 +31,7 @@ func (c *Client) handlePush(n *conn, p *push) {
 		}
 	case wire.OpMoved:
 		n.recentGrants.clear()
+		c.beginOutage()
 		c.handleRedirect(n, p.addr, p.node)
 	case wire.OpNodes:
 		c.setNodes(n, p.nodes, p.cluster)

@@ -13,8 +13,12 @@ type retry struct {
 	until         instant         // deadline; 0 = none
 	neverGiveUp   bool            // keep retrying however many failures occur
 	searchTimeout time.Duration   // how long to retry while nodes respond but none is active
-	acquiring     bool            // an unavailable node is retried with backoff, not at a fixed interval
-	urgent        bool            // it dials while it waits for a connection
+	isShort       bool            // a try or a limited wait: see knownoutage.go
+	takesLock     bool            // see twoclusters.go
+	ownLimit      time.Duration   // if not 0, until is this long after startedAt: see firstlookup.go
+	startedAt     instant
+	acquiring     bool // an unavailable node is retried with backoff, not at a fixed interval
+	urgent        bool // it dials while it waits for a connection
 
 	backoff             backoff
 	searchingSince      instant // start of the search for an active node; 0 = not searching
@@ -30,8 +34,8 @@ const (
 	// repeated on another connection.
 	tryTimeout = time.Second
 	// noActiveTimeout is how long an operation retries while nodes respond but none is active:
-	// several times what a failover takes. An acquire with a shorter wait gives up sooner, but not
-	// before failoverAllowance.
+	// several times what a failover takes. An acquire with a shorter wait gives up sooner: see
+	// searchEndLocked.
 	noActiveTimeout = 10 * time.Second
 	// failoverAllowance is how long after the loss of the active node an operation keeps retrying
 	// although no node is reachable. A failover usually takes under two seconds, but the new active
@@ -71,6 +75,13 @@ func (c *Client) newUrgentRetry(ctx context.Context, until instant) retry {
 	return t
 }
 
+// newLimitedRetry returns a retry that ends with ctx, or WithReleaseRetry's time after now.
+func (c *Client) newLimitedRetry(ctx context.Context, now instant) retry {
+	t := c.newUnlimitedRetry(ctx, now.add(c.cfg.releaseRetryFor))
+	t.startedAt, t.ownLimit = now, c.cfg.releaseRetryFor
+	return t
+}
+
 // tryTimeout returns how long the next request waits for its response. It doubles after each
 // timeout, so that a slow network still gets through.
 func (t *retry) tryTimeout() time.Duration { return tryTimeout << min(t.timeouts, 8) }
@@ -79,7 +90,7 @@ func (t *retry) tryTimeout() time.Duration { return tryTimeout << min(t.timeouts
 // that yields a final result or an error, or t ends.
 func (c *Client) runWithRetry(t *retry, now instant, try func(n *conn, now instant) (result, error)) (result, error) {
 	for ; ; now = c.clock.now() {
-		n := c.pickConn()
+		n := c.pickConnFor(t)
 		if n == nil {
 			var err error
 			if n, err = c.awaitConn(t); err != nil {
@@ -240,7 +251,7 @@ func (c *Client) resetIfLongPending(t *retry, res *result, sent instant) {
 		fresh.until = t.until
 		fresh.neverGiveUp = t.neverGiveUp
 		fresh.searchTimeout = t.searchTimeout
-		fresh.acquiring = t.acquiring
+		fresh.isShort, fresh.takesLock, fresh.acquiring = t.isShort, t.takesLock, t.acquiring
 		*t = fresh
 	}
 }

@@ -245,18 +245,15 @@ func TestShortWaitShortensSearch(t *testing.T) {
 		h.nodes[0].SetRole(wire.RoleStandby, "", "")
 		h.nodes[1].SetRole(wire.RoleStandby, "", "")
 		h.dial()
-		for wait, want := range map[time.Duration]time.Duration{
-			time.Second: failoverAllowance, 7 * time.Second: 7 * time.Second, time.Hour: noActiveTimeout,
+		for _, c := range []struct{ wait, want time.Duration }{
+			{time.Second, failoverAllowance}, // which counts only once
+			{time.Second, time.Second}, {time.Millisecond, freshAttemptTime}, {7 * time.Second, 7 * time.Second}, {time.Hour, noActiveTimeout},
 		} {
 			began := time.Now()
-			_, err := h.client.Acquire(h.Context(), "jobs", WithWait(wait))
+			_, err := h.client.Acquire(h.Context(), "jobs", WithWait(c.wait))
 			h.checkErr(err, ErrNoActive)
-			h.checkElapsed(began, want, maxBackoff*6/5)
+			h.checkElapsed(began, c.want, 0)
 		}
-		began := time.Now()
-		_, err := h.client.TryAcquire(h.Context(), "jobs")
-		h.checkErr(err, ErrNoActive)
-		h.checkElapsed(began, failoverAllowance, maxBackoff*6/5)
 	})
 }
 

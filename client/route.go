@@ -9,11 +9,13 @@ import (
 // noActiveError lists the nodes that were tried. It matches ErrNoActive, and also ErrUnauthorized
 // or ErrUpgradeNeeded if every node refused the client or is too old.
 type noActiveError struct {
-	tried         string
-	hasNodeReason bool  // tried quotes why a node does not serve
-	hasNoPeers    bool  // tried quotes the refusal of a standalone node
-	tokenRefused  bool  // a node refused the auth token, and none accepted it
-	refusal       error // may be nil
+	tried          string
+	hasNodeReason  bool  // tried quotes why a node does not serve
+	hasNoPeers     bool  // tried quotes the refusal of a standalone node
+	hasTwoClusters bool  // tried says that the addresses lead to two clusters
+	isLookingUp    bool  // tried has an address whose first lookup is in flight
+	tokenRefused   bool  // a node refused the auth token, and none accepted it
+	refusal        error // may be nil
 }
 
 func (e *noActiveError) Error() string {
@@ -26,7 +28,11 @@ func (e *noActiveError) Error() string {
 func (e *noActiveError) Is(target error) bool {
 	switch target {
 	case outage.ErrNodeReason:
-		return e.hasNodeReason || e.hasNoPeers
+		return e.hasNodeReason || e.hasNoPeers || e.hasTwoClusters
+	case outage.ErrTwoClusters:
+		return e.hasTwoClusters
+	case outage.ErrLookingUp:
+		return e.isLookingUp
 	case outage.ErrNoPeers:
 		return e.hasNoPeers
 	}
@@ -43,7 +49,8 @@ func (c *Client) awaitConn(t *retry) (*conn, error) {
 		defer c.urgentWaiters.Add(-1)
 	}
 	for {
-		if n := c.pickConn(); n != nil {
+		c.allowForFirstLookups(t)
+		if n := c.pickConnFor(t); n != nil {
 			return n, nil
 		}
 		if err := c.awaitPoolChange(t); err != nil {
@@ -56,14 +63,15 @@ func (c *Client) awaitConn(t *retry) (*conn, error) {
 // up.
 func (c *Client) awaitPoolChange(t *retry) error {
 	now := c.clock.now()
+	c.mu.Lock()
 	if t.searchingSince == 0 {
 		t.searchingSince = now
+		c.beginSearchLocked(t, now)
 	}
-	c.mu.Lock()
 	changed := c.poolChanged
 	connected := c.anyConnectedLocked()
 	err := c.checkGiveUpLocked(t, now, connected)
-	if err != nil || len(*c.usableConns.Load()) > 0 {
+	if err != nil || (len(*c.usableConns.Load()) > 0 && !c.isRefusedByList(t)) {
 		c.mu.Unlock()
 		return err
 	}
@@ -76,8 +84,8 @@ func (c *Client) awaitPoolChange(t *retry) error {
 		}
 	}
 	limit := c.failoverTimeLeftLocked(t, now) // 0: wait until a connection attempt ends
-	if connected {
-		limit = max(t.searchingSince.add(t.searchTimeout).sub(now), 0) // 0 (no limit) only for a retry that never gives up
+	if left := c.searchEndLocked(t).sub(now); connected || (t.isShort && (limit == 0 || left < limit)) {
+		limit = max(left, 0) // 0 only for a retry that never gives up, or while a first attempt runs
 	}
 	c.discovery.waitingCallers++
 	first := c.discovery.beginLocked(now)
@@ -99,6 +107,18 @@ func (c *Client) awaitPoolChange(t *retry) error {
 	return nil
 }
 
+// beginSearchLocked starts the dials that t cannot wait for.
+func (c *Client) beginSearchLocked(t *retry, now instant) {
+	if t.isShort {
+		c.dialAfreshLocked(now)
+	}
+	for _, e := range c.endpoints[:c.numConfigured] {
+		if e.leadsElsewhereLocked() { // that cluster may have been stopped
+			e.dialNow()
+		}
+	}
+}
+
 // checkGiveUpLocked returns an error if t should give up: it is overdue, or every configured address
 // has refused.
 func (c *Client) checkGiveUpLocked(t *retry, now instant, connected bool) error {
@@ -112,14 +132,22 @@ func (c *Client) checkGiveUpLocked(t *retry, now instant, connected bool) error 
 	return c.describeOutageLocked(refusal)
 }
 
-// isOverdueLocked reports whether t has met more than a failover: the connected nodes have not served
-// for too long, or every configured address has failed.
+// isOverdueLocked reports whether t has met more than a failover: the addresses lead to two clusters, the
+// search has taken too long, or every configured address has failed.
 func (c *Client) isOverdueLocked(t *retry, now instant, connected bool) bool {
-	if connected {
-		return now.sub(t.searchingSince) >= t.searchTimeout
+	switch {
+	case c.isListRefused.Load() && (t.takesLock || !c.listCheck.passed):
+		return true
+	case c.hasUntriedLocked():
+		return false
+	case (connected || t.isShort) && now >= c.searchEndLocked(t):
+		return true
+	case connected || c.failoverTimeLeftLocked(t, now) > 0:
+		return false
+	case t.isShort:
+		return c.allFailedSinceLocked(t.searchingSince)
 	}
-	allFailed := c.dialFailures.Load()-t.dialFailuresAtStart >= uint64(c.numConfigured) && !c.hasUntriedLocked()
-	return allFailed && c.failoverTimeLeftLocked(t, now) == 0
+	return c.dialFailures.Load()-t.dialFailuresAtStart >= uint64(c.numConfigured)
 }
 
 // outageRecovery is how long a node must stay active to end an outage, so that a crash loop is logged once.

@@ -76,10 +76,30 @@ var dropFaults = map[string]fault{
 			return true
 		},
 	},
-	"leaves the queue in an outage": {
-		mustFail: []string{"22 an unlimited wait that has reached a queue outlasts a reboot", "22 an unlimited wait that has reached a queue outlasts a time"},
+	"leaves the queue in an outage if its wait has a limit": {
+		mustFail: []string{"22 a wait that has reached a queue outlasts a reboot", "22 a wait that has reached a queue outlasts a time"},
 		onCommand: func(_ *faultInjector, c *lines.Command) bool {
-			c.WaitMS = new(time.Hour.Milliseconds())
+			if c.WaitMS != nil {
+				c.WaitMS = new(int64(0))
+			}
+			return true
+		},
+	},
+	"fails a try late in an outage": {
+		mustFail: []string{"22 a try fails fast while the", "22 a try fails fast while no", "22 a try fails fast while connection"},
+		onResponse: func(_ *faultInjector, a *lines.Response) bool {
+			if a.Error == lines.ErrNoActive {
+				time.Sleep(2 * time.Second)
+			}
+			return true
+		},
+	},
+	"gives a try no time for a failover": {
+		mustFail: []string{"22 a try fails fast while the", "22 a try fails fast while no", "22 a try fails fast while connection", "22 a try outlasts"},
+		onCommand: func(s *faultInjector, c *lines.Command) bool {
+			if c.WaitMS != nil && *c.WaitMS == 0 {
+				time.AfterFunc(1500*time.Millisecond, func() { s.forwardCommand(&lines.Command{ID: -c.ID, Op: lines.OpCancel, Target: c.ID}) })
+			}
 			return true
 		},
 	},

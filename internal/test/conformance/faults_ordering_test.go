@@ -13,7 +13,7 @@ import (
 // extendOrderingFaults are client faults in the handling of delayed extensions.
 var extendOrderingFaults = map[string]fault{
 	"sends only plain extensions": {
-		mustFail:  []string{"9 manual and automatic"},
+		mustFail:  []string{"9 manual and automatic", "9 an extension by fencing token"},
 		onRequest: func(p *proxy, r *wire.Request) bool { r.Options = 0; return true },
 	},
 	"shortens with at-least": {

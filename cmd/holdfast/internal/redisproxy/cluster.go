@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/client"
+	"holdfast/internal/clientside/shortening"
 )
 
 // cluster makes the requests of transactions, with Holdfast's keys.
@@ -51,13 +52,13 @@ func (c cluster) acquire(ctx context.Context, key, stored string, lease time.Dur
 // lengthen makes the lease last at least that long. However late a copy of the request arrives, it
 // does no harm.
 func (c cluster) lengthen(ctx context.Context, key string, token uint64, lease time.Duration) error {
-	_, err := c.client.ExtendAtLeast(ctx, key, token, lease)
+	_, err := c.client.Extend(ctx, key, token, lease)
 	return err
 }
 
 // shorten replaces the lease. inDoubt reports that a copy of the request may still be in flight.
 func (c cluster) shorten(ctx context.Context, key string, token uint64, lease time.Duration) (inDoubt bool, err error) {
 	retries := c.client.Status().Counters.Retries
-	_, err = c.client.Extend(ctx, key, token, lease)
+	_, err = c.client.Extend(shortening.Allow(ctx), key, token, lease)
 	return err != nil || c.client.Status().Counters.Retries != retries, err
 }

@@ -195,10 +195,8 @@ func otherClient(c *client.Client) {
 	other := must(client.New(strings.Split(os.Getenv("HOLDFAST_ADDRS"), ","),
 		client.WithAuthTokenFunc(authToken), client.WithoutTLS(), client.WithFollow(client.FollowUnlessTunnelled)))
 	l := must(c.Acquire(ctx, "other"))
-	for _, want := range []time.Duration{time.Hour, time.Minute} {
-		got := must(other.Extend(ctx, "other", l.Token(), want))
-		check(got <= want && got >= want-30*time.Second, "an extension by token sets the lease")
-	}
+	got := must(other.Extend(ctx, "other", l.Token(), time.Hour))
+	check(got <= time.Hour && got >= time.Hour-30*time.Second, "an extension by token lengthens the lease")
 	check(calls.Load() >= 2, "the auth token is asked for in New and for a connection")
 	expect(other.Release(ctx, "other", l.Token()), nil)
 	expect(other.Release(ctx, "other", l.Token()), client.ErrNotHeld)

@@ -109,7 +109,7 @@ def test_lock_of_another_client(client):
     with holdfast.Client.from_env() as other:
         other.extend("other", lock.token, 60, at_least=True)
         assert other.holders("other")[0].remaining > 60
-        assert other.extend("other", lock.token, 60) <= 60
+        assert other.extend("other", lock.token, 7200) > 3600
         other.release("other", lock.token)
         assert not other.locked("other")
 
