@@ -64,6 +64,52 @@ func TestStatusNamesSeparateNodes(t *testing.T) {
 	}
 }
 
+// The nodes of both clusters have the same names.
+func TestCommandsRefuseTwoClusters(t *testing.T) {
+	t.Parallel()
+	old, fresh := startServers(t, harness.NewCluster(t, 2)), startServers(t, harness.NewCluster(t, 2))
+	for _, node := range []*testServer{old[1], fresh[1]} {
+		harness.Poll(t, "a healthy cluster", func() bool { return strings.HasPrefix(node.runCLI("status").stdout, "Healthy") })
+	}
+	for _, args := range [][]string{
+		{"--addr", old[0].nativeAddr + "," + fresh[0].nativeAddr},
+		{"--http", old[0].httpAddr + "," + fresh[1].httpAddr},
+	} {
+		harness.Poll(t, "a refusal", func() bool { // on a busy machine, one cluster may count as silent
+			o := runCLI(t.Context(), nil, append([]string{"release", "job", "8"}, args...)...)
+			return o.code == exitFailure && strings.Contains(o.stderr, "belong to two clusters")
+		})
+		harness.Poll(t, "a status that is no cluster", func() bool {
+			o := runCLI(t.Context(), nil, append([]string{"status"}, args...)...)
+			return strings.HasPrefix(o.stdout, "Not a cluster: n1 at "+old[0].httpAddr) && strings.Contains(o.stdout, "list the addresses of one cluster only")
+		})
+	}
+}
+
+// Two nodes that list each other have never been linked, so each has made a cluster ID of its own.
+func TestCommandsAcceptPeersWithDifferentClusterIDs(t *testing.T) {
+	t.Parallel()
+	cluster := harness.NewCluster(t, 2, harness.DefaultFailureTimeout)
+	a, b := cluster.Nodes[0], cluster.Nodes[1]
+	a.Env = []string{"HOLDFAST_PEERS=n1=" + a.HTTPAddr + ",n2=" + harness.ReserveAddr(t)}
+	b.Env = []string{"HOLDFAST_PEERS=n1=" + harness.ReserveAddr(t) + ",n2=" + b.HTTPAddr}
+	for _, node := range []*harness.Node{a, b} {
+		cluster.StartNode(t, node)
+	}
+	for _, node := range []*harness.Node{a, b} {
+		harness.Poll(t, "an active node", func() bool {
+			return runCLI(t.Context(), nil, "acquire", node.Name, "--lease=30s", "--addr", node.NativeAddr).code == 0
+		})
+	}
+	both := a.NativeAddr + "," + b.NativeAddr
+	if o := runCLI(t.Context(), nil, "acquire", "job", "--lease=30s", "--addr", both); o.code != 0 {
+		t.Errorf("%+v", o)
+	}
+	if o := runCLI(t.Context(), nil, "status", "--addr", both); o.stdout == "" || strings.Contains(o.stdout, "Not a cluster") {
+		t.Errorf("%+v", o)
+	}
+}
+
 func TestCommandsAcceptTwoAddressesOfOneNode(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)

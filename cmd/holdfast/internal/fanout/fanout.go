@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"holdfast/internal/clientside/lookup"
 )
 
 // Each calls try for all items concurrently and returns the results and errors in the order of
@@ -30,20 +32,26 @@ func Each[I, R any](ctx context.Context, items []I, grace time.Duration, try fun
 	return results, errs
 }
 
-// lookupIP resolves a host name. Tests replace it.
-var lookupIP = net.DefaultResolver.LookupNetIP
-
 // Dial connects to addr. If its host resolves to several nodes, Dial probes each on a separate
 // connection and picks one that passes. limit then applies to each connection and to each probe,
 // because they take round trips of their own.
 func Dial(parent context.Context, addr string, limit time.Duration, probe func(net.Conn) error) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(parent, limit)
+	ctx, cancel := lookup.WithTimeout(parent, limit)
 	defer cancel()
+	var byName net.Dialer // a Timeout would include its lookup
 	dialer := net.Dialer{Timeout: limit}
 	host, port, _ := net.SplitHostPort(addr)
-	ips, _ := lookupIP(ctx, "ip", host) // the dial below reports a lookup failure
-	if dualStack := len(ips) == 2 && ips[0].Unmap().Is4() != ips[1].Unmap().Is4(); len(ips) < 2 || dualStack {
+	if _, err := netip.ParseAddr(host); err == nil || host == "" {
 		return dialer.DialContext(ctx, "tcp", addr)
+	}
+	ips, err := resolve(ctx, host)
+	switch {
+	case err != nil:
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}
+	case len(ips) == 1:
+		return dialer.DialContext(ctx, "tcp", net.JoinHostPort(ips[0].Unmap().String(), port))
+	case len(ips) == 2 && ips[0].Unmap().Is4() != ips[1].Unmap().Is4():
+		return byName.DialContext(ctx, "tcp", addr)
 	}
 	targets, errs := Each(parent, ips, 0, func(ctx context.Context, ip netip.Addr) (string, error) {
 		target := net.JoinHostPort(ip.Unmap().String(), port)
@@ -60,5 +68,5 @@ func Dial(parent context.Context, addr string, limit time.Duration, probe func(n
 	if i := slices.Index(errs, nil); i >= 0 {
 		return dialer.DialContext(parent, "tcp", targets[i])
 	}
-	return dialer.DialContext(ctx, "tcp", addr)
+	return byName.DialContext(ctx, "tcp", addr)
 }

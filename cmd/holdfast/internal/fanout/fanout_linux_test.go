@@ -28,7 +28,7 @@ func TestDialSkipsAFrozenAddress(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second) // ends before the limit of the frozen probe
 	defer cancel()
-	nc, err := Dial(ctx, frozen.Addr().String(), time.Minute, func(nc net.Conn) error {
+	nc, err := Dial(ctx, "nodes.test:"+port, time.Minute, func(nc net.Conn) error {
 		io.WriteString(nc, "HEAD / HTTP/1.0\r\n\r\n")
 		_, err := nc.Read(make([]byte, 1))
 		return err
@@ -46,6 +46,8 @@ func TestDialSkipsAFrozenAddress(t *testing.T) {
 func TestDialGivesAProbeItsOwnLimit(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
+	_, port, _ := net.SplitHostPort(server.Listener.Addr().String())
+	defer slowAnswers.Clear()
 	const limit = time.Minute
 	lookupIP = func(context.Context, string, string) ([]netip.Addr, error) {
 		time.Sleep(limit / 2)
@@ -59,7 +61,7 @@ func TestDialGivesAProbeItsOwnLimit(t *testing.T) {
 		"a hung node":    {takes: limit + time.Second, timesOut: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			nc, err := Dial(t.Context(), server.Listener.Addr().String(), limit, func(nc net.Conn) error {
+			nc, err := Dial(t.Context(), "localhost:"+port, limit, func(nc net.Conn) error {
 				time.Sleep(tc.takes)
 				_, err := io.WriteString(nc, "HEAD / HTTP/1.0\r\n\r\n")
 				return err

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"holdfast/internal/base/membership"
+	"holdfast/internal/clientside/lookup"
 )
 
 // An address that a node advertises may lead to another cluster from where the CLI runs. So before
@@ -34,7 +35,7 @@ func (c *Client) listsUnconfigured(view *membership.View) bool {
 // still starting. An ingress in front of it may hide the route that states it. The response also shows
 // whether a configured address is a tunnel.
 func (c *Client) fetchClusterID(ctx context.Context, base url.URL) (id string, stated bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, c.AtDistance(viewTimeout))
+	ctx, cancel := lookup.WithTimeout(ctx, c.AtDistance(viewTimeout))
 	defer cancel()
 	var node struct {
 		ClusterID *string `json:"cluster_id"`

@@ -9,6 +9,7 @@ import (
 	"net/url"
 
 	"holdfast/cmd/holdfast/internal/fanout"
+	"holdfast/internal/clientside/lookup"
 )
 
 // dial connects to addr. If its host has several IP addresses, dial picks one at which a server
@@ -21,7 +22,7 @@ func (c *Client) dial(ctx context.Context, network, addr string) (net.Conn, erro
 	}
 	limit := c.AtDistance(dialTimeout)
 	if cfg.Dial != nil {
-		ctx, cancel := context.WithTimeout(ctx, limit)
+		ctx, cancel := lookup.WithTimeout(ctx, limit)
 		defer cancel()
 		return cfg.Dial(ctx, network, addr)
 	}

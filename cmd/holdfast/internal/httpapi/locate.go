@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/internal/base/membership"
+	"holdfast/internal/clientside/lookup"
 )
 
 // viewTimeout limits a request for a node's cluster view, so that a dead node does not delay trying
@@ -97,7 +98,7 @@ func (c *Client) FetchView(ctx context.Context, base url.URL) (*NodeView, error)
 // fetchViewOf asks base for the named node's view. A node that does not forward responds with its
 // own.
 func (c *Client) fetchViewOf(ctx context.Context, base url.URL, name string) (*NodeView, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.AtDistance(viewTimeout))
+	ctx, cancel := lookup.WithTimeout(ctx, c.AtDistance(viewTimeout))
 	defer cancel()
 	nv := &NodeView{Base: base}
 	at := &NodeView{Base: base, Name: name}
@@ -121,7 +122,7 @@ func (c *Client) fetchViewOf(ctx context.Context, base url.URL, name string) (*N
 // FetchCertificateWarning returns a node's warning about its certificate. It returns "" if there is
 // none or the request fails.
 func (c *Client) FetchCertificateWarning(ctx context.Context, at *NodeView) string {
-	ctx, cancel := context.WithTimeout(ctx, c.AtDistance(viewTimeout))
+	ctx, cancel := lookup.WithTimeout(ctx, c.AtDistance(viewTimeout))
 	defer cancel()
 	var node Node
 	if c.GetFrom(ctx, at, "/v1/node", &node) != nil || node.Name != at.Name { // a proxy may choose another node

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"golang.org/x/net/http/httpproxy"
+
+	"holdfast/internal/clientside/lookup"
 )
 
 const (
@@ -118,7 +120,7 @@ func (p Proxy) Dial(ctx context.Context, u *url.URL) (net.Conn, error) {
 	if err != nil {
 		return nil, &proxyError{text: fmt.Sprintf("%s: %v", source, err)}
 	}
-	ctx, cancel := context.WithTimeout(ctx, proxyTimeout)
+	ctx, cancel := lookup.WithTimeout(ctx, proxyTimeout)
 	defer cancel()
 	nc, status, err := connectThrough(ctx, proxy, hostPort(u))
 	if err == nil && status/100 == 2 {

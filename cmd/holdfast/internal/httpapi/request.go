@@ -18,6 +18,7 @@ import (
 
 	"holdfast/internal/base/membership"
 	"holdfast/internal/clientside/connenv"
+	"holdfast/internal/clientside/lookup"
 )
 
 const (
@@ -217,7 +218,7 @@ func (c *Client) send(ctx context.Context, base url.URL, r request) (*response, 
 
 // exchange makes one HTTP request.
 func (c *Client) exchange(ctx context.Context, base url.URL, r request) (*response, error) {
-	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
+	ctx, cancel := lookup.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, r.method, base.String()+r.path, bytes.NewReader(r.body))
 	if err != nil {

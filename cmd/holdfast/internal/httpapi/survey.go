@@ -14,6 +14,7 @@ import (
 
 	"holdfast/internal/base/membership"
 	"holdfast/internal/clientside/connenv"
+	"holdfast/internal/clientside/lookup"
 )
 
 // Survey holds the cluster views of all nodes that responded.
@@ -162,7 +163,7 @@ func (s *Survey) refresh(ctx context.Context, c *Client, failed map[url.URL]erro
 
 // fetchOutdated returns the views, with a new one or an error for each that is outdated.
 func (s *Survey) fetchOutdated(ctx context.Context, c *Client) ([]*NodeView, []error) {
-	ctx, cancel := context.WithTimeout(ctx, c.AtDistance(s.timeout))
+	ctx, cancel := lookup.WithTimeout(ctx, c.AtDistance(s.timeout))
 	defer cancel()
 	found, errs := slices.Clone(s.views), make([]error, len(s.views))
 	var wg sync.WaitGroup
@@ -177,7 +178,7 @@ func (s *Survey) fetchOutdated(ctx context.Context, c *Client) ([]*NodeView, []e
 
 // fetchViews concurrently adds the views of the nodes at bases, and returns the errors by address.
 func (s *Survey) fetchViews(ctx context.Context, c *Client, bases []url.URL) map[url.URL]error {
-	ctx, cancel := context.WithTimeout(ctx, c.AtDistance(s.timeout))
+	ctx, cancel := lookup.WithTimeout(ctx, c.AtDistance(s.timeout))
 	defer cancel()
 	found, errs := make([]*NodeView, len(bases)), make([]error, len(bases))
 	began, finished := time.Now(), make(chan int)
@@ -227,7 +228,7 @@ func (s *Survey) noteActive(nv *NodeView, delay time.Duration) {
 
 // fetchForwardedViews concurrently asks via for the missing views of the nodes that it reports alive.
 func (s *Survey) fetchForwardedViews(ctx context.Context, c *Client, via *NodeView) {
-	ctx, cancel := context.WithTimeout(ctx, c.AtDistance(s.timeout))
+	ctx, cancel := lookup.WithTimeout(ctx, c.AtDistance(s.timeout))
 	defer cancel()
 	found := make([]*NodeView, len(via.View.Nodes))
 	began := time.Now()

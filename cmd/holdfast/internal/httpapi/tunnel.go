@@ -13,6 +13,7 @@ import (
 	"github.com/coder/websocket"
 
 	"holdfast/cmd/holdfast/internal/fanout"
+	"holdfast/internal/clientside/lookup"
 )
 
 // tunnelAttemptDelay is how long the first attempt to open a tunnel runs alone; the second gets twice
@@ -27,7 +28,7 @@ func (cfg Config) DialTunnel(ctx context.Context, addr string) (net.Conn, error)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
+	ctx, cancel := lookup.WithTimeout(ctx, responseTimeout)
 	type result struct {
 		attempt int
 		nc      net.Conn

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+
+	"holdfast/internal/clientside/lookup"
 )
 
 // streamIdleTimeout is how long a watched node may send nothing. It sends its stats every second.
@@ -37,7 +39,7 @@ func (c *Client) Watch(ctx context.Context, at *NodeView, filter WatchFilter) (*
 	if err := c.checkClusterID(ctx, base); err != nil {
 		return nil, err
 	}
-	dialing, cancel := context.WithTimeout(ctx, responseTimeout)
+	dialing, cancel := lookup.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	ws, resp, err := websocket.Dial(dialing, base.String()+"/v1/ws", &websocket.DialOptions{
 		HTTPClient: c.http, HTTPHeader: c.requestHeader(at.Name), Subprotocols: []string{"holdfast.v1"},

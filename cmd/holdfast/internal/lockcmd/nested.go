@@ -86,7 +86,7 @@ func (h runHold) isRunAlive() bool {
 // Under HOLDFAST_OWNER_ONLY, it sees the grant only if both auth tokens have the same name.
 func (h runHold) isHeld(ctx context.Context, c *client.Client) bool {
 	for {
-		_, err := c.ExtendAtLeast(ctx, h.key, h.token, time.Millisecond)
+		_, err := c.Extend(ctx, h.key, h.token, time.Millisecond)
 		if !errors.Is(err, client.ErrNoActive) {
 			return err == nil
 		}

@@ -13,6 +13,7 @@ import (
 
 	"holdfast/cmd/holdfast/internal/fanout"
 	"holdfast/internal/clientside/connenv"
+	"holdfast/internal/clientside/lookup"
 	"holdfast/wire"
 )
 
@@ -61,7 +62,7 @@ type Conn struct {
 // Dial connects to addr and sends the hello. It returns a *ServerError if the server responds with
 // an error.
 func Dial(ctx context.Context, addr string, cfg Config) (*Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, cfg.Timeout)
+	ctx, cancel := lookup.WithTimeout(ctx, cfg.Timeout)
 	defer cancel()
 	dial := cfg.Dial
 	if dial == nil {
