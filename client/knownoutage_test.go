@@ -48,6 +48,20 @@ func TestRefutedRedirectBeginsNoOutage(t *testing.T) {
 	})
 }
 
+func TestTryGivesUpOnANodeThatServesOnlyProbes(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial()
+		h.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
+			if r.Op == wire.OpAcquire {
+				c.Reply(r, wire.Reply{Status: wire.StatusMoved})
+			}
+			return r.Op == wire.OpAcquire
+		})
+		defer time.AfterFunc(time.Minute, func() { h.client.Close() }).Stop()
+		h.checkTryFails(failoverAllowance, maxBackoff*6/5)
+	})
+}
+
 // The node that is down fails its attempts long before the distant one responds.
 func TestTryFindsADistantNodeThatIsBack(t *testing.T) {
 	inBubble(t, 2, func(h *harness) {

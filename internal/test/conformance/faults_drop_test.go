@@ -70,7 +70,7 @@ var dropFaults = map[string]fault{
 		mustFail: []string{"5 connections that drop at each try", "5 no node can be reached", "22 an unlimited wait that has never"},
 		options:  []client.Option{client.WithPatience()},
 		onCommand: func(_ *faultInjector, c *lines.Command) bool {
-			if c.WaitMS != nil && *c.WaitMS == time.Minute.Milliseconds() {
+			if c.Key == "jobs" && c.WaitMS != nil && *c.WaitMS == 0 {
 				c.WaitMS = nil
 			}
 			return true

@@ -113,7 +113,7 @@ var dropRules = []scenario{
 		b.check(again.WaitMS > 0 && again.WaitMS <= 9_000, "a wait of at most 9,000 ms", "%v", again)
 		b.expectGranted(id, b.grant(again, longLease))
 	}},
-	{5, "connections that drop at each try: an error after as many tries as there are connections", "three nodes reset each connection that asks with a limited wait; no-active after 3 tries at least", func(b *testbed) {
+	{5, "connections that drop at each try: an error after as many tries as there are connections", "three nodes reset each connection that tries a key; no-active after 3 tries at least", func(b *testbed) {
 		n := b.startNodes(3)
 		b.connectClient(lines.Options{ReconnectMS: 500}, n...)
 		var tries atomic.Int64
@@ -124,13 +124,13 @@ var dropRules = []scenario{
 				return &wire.Reply{Status: wire.StatusNotGranted}
 			})
 		}
-		b.expectError(b.startAcquire("jobs", withWait(time.Minute)), 15*time.Second, lines.ErrNoActive)
+		b.expectError(b.startAcquire("jobs", withWait(0)), 15*time.Second, lines.ErrNoActive)
 		b.check(tries.Load() >= 3 && tries.Load() <= 60, "3 tries at least, and an end", "%d", tries.Load())
 	}},
-	{5, "no node can be reached: an error, and not before each was tried", "all nodes refuse dials during a limited wait; no-active within 15 s", func(b *testbed) {
+	{5, "no node can be reached: an error, and not before each was tried", "all nodes refuse dials during a try; no-active within 15 s", func(b *testbed) {
 		n := b.startNodes(2)
 		b.connectClient(lines.Options{ReconnectMS: 500}, n...)
-		id := b.startAcquire("jobs", withWait(time.Minute))
+		id := b.startAcquire("jobs", withWait(0))
 		b.expectAcquire("jobs")
 		for _, n := range n {
 			n.crash()
