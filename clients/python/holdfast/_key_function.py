@@ -49,6 +49,58 @@ def bind_by_name(key: KeyFunction, function: Callable[..., object]) -> KeyOfCall
     return key_of_call
 
 
+def guard_positions[T](key: KeyFunction, function: Callable[..., T]) -> Callable[..., T]:
+    """Returns what calls the function so that it runs only with the arguments that the key was computed from.
+
+    A wrapper may add or remove positional arguments, and its signature does not show that. So it gets the key's arguments by
+    name: they then reach those parameters, or the call raises TypeError."""
+    wanted, takes_others = _names_of(key)
+    signature, _ = _as_called(function, wanted)
+    positions = _positions(signature)
+    names = list(positions)
+    rest = _rest(signature)
+    receiver = [name for name in names[:1] if name in ("self", "cls")]  # wrappers expect it as args[0]
+    used = {name: at for name, at in (positions | rest).items() if name in wanted or (takes_others and not wanted)}
+    used = {name: at for name, at in used.items() if name not in receiver}
+    if used.items() <= _own_positions(function).items():
+        return function
+    positional_only = sum(each.kind is Parameter.POSITIONAL_ONLY for each in signature.parameters.values())
+
+    def call(*args: object, **kwargs: object) -> T:
+        uncertain = [at for name, at in used.items() if at < len(args) or name not in kwargs]
+        if not uncertain or len(args) <= len(receiver):
+            return function(*args, **kwargs)
+        # A default is certain only if the last argument has not moved to its parameter.
+        first = max(min(*uncertain, len(args) - 1), positional_only)
+        if first < len(args) <= len(names):
+            return function(*args[:first], **dict(zip(names[first:], args[first:])), **kwargs)
+        if len(args) == len(names) and not rest:  # there is no room for another argument
+            return function(*args, **kwargs)
+        raise TypeError(
+            "key: a decorator below the lock may shift this call's arguments, which cannot be passed by name;"
+            " lock a plain function that calls the decorated one"
+        )
+
+    return call
+
+
+def _own_positions(function: Any) -> dict[str, int]:
+    """Returns the positions that a callable declares itself, whatever it wraps."""
+    declared = getattr(function, "__signature__", None)
+    if declared is not None and declared is getattr(getattr(function, "__wrapped__", None), "__signature__", None):
+        return {}  # merely copied
+    try:
+        signature = _signature(function, follow_wrapped=False)
+    except ValueError:  # a built-in wrapper may have none
+        return {}
+    return _positions(signature) | _rest(signature)
+
+
+def _rest(signature: inspect.Signature) -> dict[str, int]:
+    """Returns the position of the parameter that takes all further positional arguments, if there is one."""
+    return {each.name: at for at, each in enumerate(signature.parameters.values()) if each.kind is Parameter.VAR_POSITIONAL}
+
+
 def _names_of(key: KeyFunction) -> tuple[set[str], bool]:
     """Returns the arguments that a key function names, and whether it takes others."""
     try:
