@@ -118,7 +118,7 @@ class Driver:
                 self.client = holdfast.Client(command["addrs"], **options).__enter__()  # connects
             else:
                 self.client = holdfast.AsyncClient(command["addrs"], **options)
-            say(id=id, ok=True, ops=["holders", "follow", "weight", "block", "max-hold", "pools"])
+            say(id=id, ok=True, ops=["holders", "follow", "weight", "block", "max-hold", "pools", "extend-token"])
         elif self.client is None:
             fail(id, NotImplementedError("new comes first"))
         elif op == "acquire":
@@ -136,6 +136,8 @@ class Driver:
             self.spawn(id, self.conclude(id, self.client.ready))
         elif op in ("holders", "follow"):
             self.spawn(id, self.holders(id, op, command["key"]))
+        elif op == "extend-token":
+            self.spawn(id, self.conclude(id, self.client.extend, command["key"], command["token"], command["lease_ms"] / 1000))
         elif op == "disable":
             self.spawn(id, self.conclude(id, self.client.disable, command["key"], command["resource"], command["reason"]))
         elif op == "enable":

@@ -118,9 +118,11 @@ class KeyFunction(NodeTest, unittest.IsolatedAsyncioTestCase):
         self.assertLessEqual(result, 3)
 
     async def test_a_loss_cancels_the_call(self):
-        @self.tasks.lock(order_key, lease=60)
+        lock = self.tasks.lock(order_key, lease=60)
+
+        @lock
         async def ship(order_id):
-            await self.tasks.extend("orders/1", self.threads.holders("orders/1")[0].token, 0.001)
+            self.node.ask("/v1/admin/force-release", key=lock.key, token=str(lock.token), reason="a test")
             await asyncio.sleep(PATIENCE)
             self.fail("it was not cancelled")
 
