@@ -56,11 +56,10 @@ class Group:
 
     async def _acquire_each(self, wishes: Sequence[Wish], deadline: float | None) -> None:
         ahead = MAX_AHEAD
-        has_reached_node = False  # then an unlimited wait outlasts an outage
+        has_reached_node = False  # then a wait outlasts an outage
         while len(self._holds) < len(wishes):
             left = None if deadline is None else round(max(deadline - now(), 0), 3)
-            wish = wishes[len(self._holds)]._replace(patient=has_reached_node)
-            self._holds.append(await self._take(wish, left))
+            self._holds.append(await self._take(wishes[len(self._holds)], left, has_reached_node))
             has_reached_node = True
             later = wishes[len(self._holds):len(self._holds) + ahead]
             # Two calls that cannot wait could each take one of the keys, and both fail.
@@ -73,8 +72,8 @@ class Group:
                 self.abandon()
                 self._holds = []
 
-    async def _take(self, wish: Wish, wait: float | None) -> Hold:
-        attempt = Attempt(self.core, wish, wait, self)
+    async def _take(self, wish: Wish, wait: float | None, queued: bool = False) -> Hold:
+        attempt = Attempt(self.core, wish, wait, self, queued)
         try:
             hold = await attempt.run()
         finally:
@@ -105,9 +104,9 @@ class Group:
         return kept
 
     async def _await_cleanup(self, timeout: float) -> None:
-        """Waits for the background releases, unless no node is connected. They go on after the timeout."""
+        """Waits for the background releases, unless no node can take them. They go on after the timeout."""
         pending = [task for task in self._cleanups if task is not None]
-        if pending and self.core.roster.answering:
+        if pending and self.core.roster.pick() is not None:
             await asyncio.wait(pending, timeout=timeout)
 
     @property

@@ -14,6 +14,7 @@ from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext
 from functools import partial
 from typing import Protocol
 
+from ._clusters import ListedClusters
 from ._config import Config, split_address
 from ._connection import Connection, Listener, PortError
 from ._errors import ClosedError
@@ -23,13 +24,13 @@ from ._identity import Identity
 from ._key_pair import renewed
 from ._listed import ListedInstances
 from ._observe import ConnectionStatus
-from ._resolve import resolve
+from ._resolve import LOOKUP_TIMEOUT, Resolved, resolve
 from ._timeout import NodeTimeout
 from ._tls import TokenTLS
 from ._waiting import Bell, now
 from ._wire import FrameError
 
-CONNECT_TIMEOUT = 5.0  # of dialling, the TLS handshake and the hello together
+CONNECT_TIMEOUT = 5.0  # of dialling, the TLS handshake and the hello together, from the end of the name lookup
 ADDRESS_TIMEOUT = 2.0  # of dialling one address of a name that has more
 LONG_STALL = 1.0  # of this process, after which the node may have stopped waiting for the hello
 
@@ -57,6 +58,7 @@ class Host(Protocol):
 
     config: Config
     listed: ListedInstances
+    clusters: ListedClusters
     urgent_waiters: int
     slow_links: set[str]
     inodes: dict[int, int | None]
@@ -80,6 +82,8 @@ class Member:
         self.reported: Identity | None = None  # what the welcome must match; None = accept any node
         self.redirector: Identity | None = None  # of the node whose redirect leads here
         self.dialled = 0.0  # when the address was last dialled, by this member or a scout
+        self.began = 0.0  # when the attempt began whose outcome the host was last told
+        self.failed_dial = 0.0  # an attempt that began at this time or later has failed
         self.connection: Connection | None = None
         self.node = ""  # who answered there last
         self.error: Exception | None = None  # why there is no connection
@@ -91,6 +95,9 @@ class Member:
         self._listener = listener
         self._principal = self  # for whom it dials
         self._attempts: dict[asyncio.Task[Connection | Exception], Member] = {}  # in flight, oldest first, with who dials
+        self._attempt_ended = Bell()
+        self._attempt_began = 0.0  # of its own latest attempt
+        self._timeout = NodeTimeout(CONNECT_TIMEOUT)  # of that attempt
         self._first_byte: FirstByte | None = None  # of the latest TLS handshake
         self._kicked = False
         self._kick = Bell()
@@ -100,6 +107,11 @@ class Member:
     def _tls(self) -> ssl.SSLContext | None:
         return self._config.tls_for(self.address)
 
+    @property
+    def untried(self) -> bool:
+        """Whether its first attempt has yet to end."""
+        return self.connection is None and self.error is None
+
     def kick(self) -> None:
         """Has the address dialled now rather than later."""
         self.dial_within(MIN_KICK)
@@ -108,6 +120,12 @@ class Member:
         """Makes the next attempt begin at most `interval` after the start of the last."""
         self._kicked, self._kick_interval = True, interval
         self._kick.ring()
+
+    def hurry(self, patience: float) -> None:
+        """Has the address dialled now, also beside attempts that have all been in flight for longer than `patience`."""
+        if self._attempts and now() - self.dialled > patience:
+            self._overlap()
+        self.kick()
 
     def sockets(self) -> list[socket.socket]:
         diallers = self, *self._attempts.values()
@@ -175,21 +193,25 @@ class Member:
         self._start_attempt(self)
         due = now() + (FIRST_TLS_OVERLAP if self._tls else OVERLAP_EVERY)
         while self._attempts:
-            done, _ = await asyncio.wait(self._attempts, timeout=due - now(), return_when=asyncio.FIRST_COMPLETED)
-            for attempt in [each for each in self._attempts if each in done]:
+            has_ended = await self._attempt_ended.wait(due)
+            for attempt in [each for each in self._attempts if each.done()]:
                 is_oldest = attempt is next(iter(self._attempts))
-                del self._attempts[attempt]
+                self.began = self._attempts.pop(attempt)._attempt_began
                 outcome = attempt.result()
                 if isinstance(outcome, Connection):
                     return outcome
                 if is_oldest:  # callers give up after failures, which they must not while an older attempt may succeed
                     self._host.failed(self, outcome)
-            if not done:
+            if self._attempts and not has_ended:
                 due = now() + OVERLAP_EVERY
-                may_overlap = not self.spare and self.address not in self._host.slow_links
-                if self._host.urgent_waiters and may_overlap and len(self._attempts) < MAX_ATTEMPTS:
-                    self._start_attempt(self._deputy())
+                if self._host.urgent_waiters:
+                    self._overlap()
         return None
+
+    def _overlap(self) -> None:
+        """Starts an attempt beside those in flight, if that is allowed."""
+        if not self.spare and self.address not in self._host.slow_links and len(self._attempts) < MAX_ATTEMPTS:
+            self._start_attempt(self._deputy())
 
     def _deputy(self) -> Member:
         """Returns a member that makes one attempt for this one, with a socket of its own."""
@@ -199,7 +221,9 @@ class Member:
 
     def _start_attempt(self, dialler: Member) -> None:
         self.dialled = now()
-        self._attempts[asyncio.create_task(dialler._attempt())] = dialler
+        attempt = asyncio.create_task(dialler._attempt())
+        attempt.add_done_callback(lambda _: self._attempt_ended.ring())
+        self._attempts[attempt] = dialler
 
     def _end_attempts(self) -> list[asyncio.Task[Connection | Exception]]:
         attempts, self._attempts = self._attempts, {}
@@ -210,12 +234,13 @@ class Member:
         return list(attempts)
 
     async def _attempt(self, again: bool = False) -> Connection | Exception:
-        timeout = NodeTimeout(CONNECT_TIMEOUT)
+        self._attempt_began = now()
+        self._timeout = NodeTimeout(CONNECT_TIMEOUT)
         try:
-            async with timeout:
+            async with self._timeout:
                 return await self._open()
         except Exception as error:  # of any kind: callers wait for the outcome of this attempt
-            if timeout.stalled > LONG_STALL and not again:
+            if self._timeout.stalled > LONG_STALL and not again:
                 return await self._attempt(again=True)
             return _explained(error, self._config.token_tls)
 
@@ -232,19 +257,23 @@ class Member:
             raise
         return connection
 
-    def _admit(self, found: Identity) -> None:
+    def _admit(self, connection: Connection) -> None:
         """Raises if the node that sent a welcome is refused."""
+        found = connection.identity
         redirector, reported = self._principal.redirector, self._principal.reported
         if redirector and (reason := redirector.redirect_refusal(found)):
             raise FrameError(reason)
         if reported and not reported.matches(found):
             raise FrameError("not a node of the cluster that reported this address")
         self._host.listed.admit(self.address, found)
+        if not self._principal.followed:
+            self._host.clusters.admit(connection)
 
     async def _connect(self, connection: Connection) -> None:
         host, port = split_address(self.address)
         loop = asyncio.get_running_loop()
-        found = await resolve(self.target or host, port)
+        with self._timeout.paused():
+            found = await _look_up(self.target or host, port)
         for last, (family, kind, protocol, _, address) in enumerate(found, 1 - len(found)):
             self.socket = socket.socket(family, kind, protocol)
             try:
@@ -293,6 +322,14 @@ class Member:
         if USER_TIMEOUT:
             silence = self._config.ping_interval + self._config.ping_timeout
             sock.setsockopt(socket.IPPROTO_TCP, USER_TIMEOUT, int(silence * 1000))
+
+
+async def _look_up(host: str, port: int) -> Resolved:
+    try:
+        async with NodeTimeout(LOOKUP_TIMEOUT):
+            return await resolve(host, port)
+    except TimeoutError:
+        raise TimeoutError(f"the name lookup took more than {LOOKUP_TIMEOUT:.0f} s") from None
 
 
 def _explained(error: Exception, token_tls: TokenTLS | None) -> Exception:

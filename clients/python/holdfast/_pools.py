@@ -7,7 +7,6 @@ from ._ask import check_key
 from ._connection import Call, Connection
 from ._core import Core
 from ._trip import Trip
-from ._waiting import now
 
 
 async def disable(core: Core, key: str, name: str, reason: str) -> None:
@@ -25,7 +24,7 @@ async def enable(core: Core, key: str, name: str) -> None:
 
 
 async def _change(core: Core, send: Callable[[Connection], Call]) -> _wire.Reply:
-    trip = Trip(core.roster, now() + core.config.release_retry, patient=True, excused=True, urgent=True)
+    trip = Trip(core.roster, limit=core.config.release_retry, patient=True, excused=True, urgent=True)
 
     async def attempt(connection: Connection) -> Call | _wire.Reply:
         call = send(connection)

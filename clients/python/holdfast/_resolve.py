@@ -11,6 +11,8 @@ import threading
 from concurrent.futures import Future
 from typing import Any
 
+LOOKUP_TIMEOUT = 30.0  # each name server that is down delays a lookup by 5 s
+
 Resolved = list[tuple[Any, ...]]  # as from socket.getaddrinfo
 
 

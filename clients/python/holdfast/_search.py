@@ -29,6 +29,7 @@ class Nodes(Protocol):
     """Whom to ask."""
 
     closing: bool
+    starting: bool
 
     def pick(self) -> Connection | None: ...
 
@@ -84,6 +85,11 @@ class Search:
             self._timer, self._ended = None, now()
             return
         self._nodes.explore()
+        if not self._nodes.starting:
+            self._probe()
+        self._timer = asyncio.get_running_loop().call_later(self._pauses.next(), self._ask)
+
+    def _probe(self) -> None:
         asked = set()
         for connection in self._nodes.connections():
             question = connection.question
@@ -96,4 +102,3 @@ class Search:
                 self._nodes.trust(connection)
             else:
                 connection.doubt()
-        self._timer = asyncio.get_running_loop().call_later(self._pauses.next(), self._ask)

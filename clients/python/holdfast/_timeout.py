@@ -1,6 +1,8 @@
 """A timeout for a node, which does not count the time in which this process could not run."""
 
 import asyncio
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
 from ._waiting import now
@@ -29,6 +31,17 @@ class NodeTimeout:
     async def __aexit__(self, *exception: Any) -> None:
         self._timer.cancel()
         await self._limit.__aexit__(*exception)
+
+    @contextmanager
+    def paused(self) -> Iterator[None]:
+        """Surrounds a wait that has a limit of its own."""
+        self._timer.cancel()
+        paused_at = now()
+        try:
+            yield
+        finally:
+            self._began += now() - paused_at
+            self._step(0)
 
     def _step(self, passed: float) -> None:
         self._counted += passed

@@ -1,4 +1,4 @@
-"""When dropped connections make an acquire with a limited wait give up."""
+"""When dropped connections make a try give up."""
 
 import asyncio
 
@@ -27,7 +27,7 @@ class DropsTest(SimulatedTest):
             with self.subTest(addresses=addresses, waited=waited):
                 client, node = await self.connect(addresses=list(addresses))
                 cut_acquires(node, [waited] + [0.1] * len(node.links))
-                lock = client.lock("jobs", wait=300)
+                lock = client.lock("jobs", wait=0)
                 await lock.acquire()
                 self.assertTrue(lock.held)
 
@@ -37,7 +37,7 @@ class DropsTest(SimulatedTest):
                 client, node = await self.connect(addresses=list(addresses))
                 crash_at_each_acquire(node)
                 with self.assertRaises(holdfast.NoActiveError):
-                    await client.lock("jobs", wait=300).acquire()
+                    await client.lock("jobs", wait=0).acquire()
                 self.assertEqual(len(node.requests("A")), tries)
 
     async def test_acquire_gives_up_if_connections_end_in_turn(self) -> None:
@@ -45,7 +45,7 @@ class DropsTest(SimulatedTest):
         cut_acquires(node, [0.1] * 100)
         began = self.now
         with self.assertRaises(holdfast.NoActiveError):
-            await client.lock("jobs", wait=300).acquire()
+            await client.lock("jobs", wait=0).acquire()
         self.assertLess(self.now - began, 0.7)
 
     async def test_acquire_gives_up_if_connections_overlap(self) -> None:
@@ -64,7 +64,7 @@ class DropsTest(SimulatedTest):
 
         node.hook = hook
         with self.assertRaises(holdfast.NoActiveError):
-            await client.lock("jobs", wait=300).acquire()
+            await client.lock("jobs", wait=0).acquire()
         self.assertEqual(len(node.requests("A")), 5)
 
     async def test_each_crash_counts_as_one_drop(self) -> None:
@@ -89,4 +89,4 @@ class DropsTest(SimulatedTest):
             return True
 
         node.hook = hook
-        self.assertTrue(await client.lock("jobs", wait=300).acquire())
+        self.assertTrue(await client.lock("jobs", wait=0).acquire())

@@ -117,6 +117,7 @@ class Failover(SimulatedTest):
                 if reported == found:
                     self.assertTrue(await client.lock("jobs").acquire())
                 else:
+                    await asyncio.sleep(0.001)  # a wait that is sent before the loss is noticed goes on until its limit
                     with self.assertRaises(holdfast.NoActiveError):
                         await client.lock("jobs").acquire(wait=600)
                 await client.close()
@@ -128,6 +129,7 @@ class Failover(SimulatedTest):
         self.clusters["n2"] = "theirs"
         self.crashed.add("n3")
         await self.fail_n1(crash=True)
+        await asyncio.sleep(0.001)  # a wait that is sent before the loss is noticed goes on until its limit
         with self.assertRaises(holdfast.NoActiveError):
             await client.lock("jobs").acquire(wait=600)
 

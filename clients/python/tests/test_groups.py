@@ -73,8 +73,8 @@ class Rollback(SimulatedTest):
             node.cut_all()
             began = self.now
             await asyncio.wait([task])
-        self.assertLess(self.now - began, 6)  # the time for a failover, and no more
-        self.assertIsInstance(task.exception(), holdfast.NoActiveError)
+        self.assert_about(self.now - began, 60)  # the wait, and no time for the releases
+        self.assertFalse(task.result())
 
     async def test_the_next_acquire_releases_what_is_left_after_a_loss(self) -> None:
         client, node = await self.connect()

@@ -49,6 +49,67 @@ class Outages(NetworkTest):
         self.node.cut_all()
         self.assertEqual(await asyncio.gather(*waits), [True] * 3)
 
+    async def test_a_limited_wait_ends_at_its_limit_and_names_the_outage(self) -> None:
+        client = self.start(ADDRESS)
+        self.node.intercept("A", times=-1)
+        began = self.now
+        attempt = asyncio.create_task(client.try_with_lock("jobs", mock.AsyncMock(), wait=30))
+        await asyncio.sleep(2)
+        self.refusing = {ADDRESS}
+        self.node.cut_all()
+        result = await attempt
+        self.assert_about(self.now - began, 30)
+        self.assertEqual((result.outcome, len(self.warnings)), ("unavailable", 1))
+        with self.assertRaisesRegex(holdfast.NotAcquiredError, "within 30.* s: no active node: 10.0.0.1:7620: ") as caught:
+            result.get()
+        self.assertIsInstance(caught.exception.__cause__, holdfast.NoActiveError)
+
+    async def test_a_group_waits_until_its_limit_if_the_outage_begins_between_two_keys(self) -> None:
+        def grant_and_step_down(request: Request) -> None:
+            request.grant(1)
+            self.node.redirect = ""
+            request.link.write("M\0", 0, b"", NOWHERE)
+
+        self.node.intercept("A", grant_and_step_down)
+        began = self.now
+        with self.assertRaisesRegex(holdfast.NotAcquiredError, "no active node: 10.0.0.1:7620: a standby"):
+            async with self.start(ADDRESS).lock_all(["a", "b"], wait=20):
+                self.fail("it has run")
+        self.assert_about(self.now - began, 20)
+
+    async def test_a_wait_that_begins_in_a_known_outage_gets_its_length_up_to_10_seconds(self) -> None:
+        client = self.start(ADDRESS)
+        await client.ready()
+        await self.stop(6)
+        self.refusing = {ADDRESS}
+        for wait, wanted in (2, 2), (600, 10):
+            began = self.now
+            with self.assertRaises(holdfast.NoActiveError):
+                await client.lock("jobs").acquire(wait=wait)
+            self.assert_about(self.now - began, wanted)
+
+    async def test_a_try_in_a_known_outage_allows_for_a_slow_lookup(self) -> None:
+        self.lookup_time = 5
+        client = self.start("n1.test", reconnect=1000)
+        await client.ready()
+        await self.stop(20)
+        began = self.now
+        self.assertTrue(await client.lock("jobs").acquire(wait=0))
+        self.assert_about(self.now - began, 5)
+
+    async def test_a_try_in_a_known_outage_finds_a_node_that_is_not_listed(self) -> None:
+        client = self.start(ADDRESS)
+        await client.ready()
+        self.node.report("ours", "n1=10.0.0.1:7620#a n2=10.0.0.2:7620#b")
+        await asyncio.sleep(1)
+        await self.stop(20)
+        self.refusing = {ADDRESS}
+        other = self.servers["10.0.0.2"] = Server("n2", "b", "ours")
+        other.delay("H", 0.3)
+        began = self.now
+        self.assertTrue(await client.lock("jobs").acquire(wait=0))
+        self.assert_about(self.now - began, 0.3)
+
     async def test_a_grant_ends_the_outage_so_that_the_next_is_logged(self) -> None:
         client = self.start(ADDRESS, patient=True)
         for wanted in (1, 2):

@@ -59,6 +59,7 @@ class Search(unittest.IsolatedAsyncioTestCase):
         assert client._core is not None
         self.addCleanup(node.kill)
         node.go_down()
+        await self.until(lambda: [member.state for member in client.status().connections] == ["disconnected"] * 2)
         return client._core.roster, asyncio.create_task(client.lock("jobs").acquire(wait=600))
 
     async def test_the_process_stands_still(self) -> None:
