@@ -38,7 +38,7 @@ LONG_STALL = 1.0  # of this process, after which the node may have stopped waiti
 # because a slow link needs that time. So while an urgent request waits, further attempts start beside it.
 OVERLAP_EVERY = 1.0
 FIRST_TLS_OVERLAP = 2.0  # replaces it after the first attempt with TLS, so that a slow link has time to answer
-MAX_ATTEMPTS = 6  # of one member at a time, even if they outlast CONNECT_TIMEOUT
+MAX_ATTEMPTS = 11  # of one member at a time, even if they outlast CONNECT_TIMEOUT
 
 # On a link with little bandwidth, further TLS handshakes would slow the first beyond its time limit. So an address counts
 # as a slow link, and gets no further attempts, from the first byte that a handshake receives until a handshake ends within

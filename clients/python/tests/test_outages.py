@@ -49,6 +49,12 @@ class Outages(NetworkTest):
         self.node.cut_all()
         self.assertEqual(await asyncio.gather(*waits), [True] * 3)
 
+    async def test_acquire_does_not_report_an_outage_as_a_busy_key(self) -> None:
+        (wait,) = await self.queue(self.start(ADDRESS).lock("jobs", wait=30))
+        await self.stop(60)
+        with self.assertRaises(holdfast.NoActiveError):
+            await wait
+
     async def test_a_limited_wait_ends_at_its_limit_and_names_the_outage(self) -> None:
         client = self.start(ADDRESS)
         self.node.intercept("A", times=-1)
