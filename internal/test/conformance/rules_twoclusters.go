@@ -77,6 +77,7 @@ var twoClusterRules = []scenario{
 func (b *testbed) startTwoClusters() []*node {
 	n := b.startNodes(2)
 	n[1].becomeActive()
+	n[0].becomeActive() // the last one serves probes
 	n[0].setIDs(ownInstance, listedCluster)
 	n[0].setPeers("n2#" + listedInstance)
 	n[1].setIDs(otherInstance, otherCluster)
