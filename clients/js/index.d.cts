@@ -64,19 +64,15 @@ export class Client {
   release(key: string, token: number): Promise<void>;
 
   /**
-   * Sets the lease of the grant of `key` that has `token`, whichever process acquired it, and resolves with the new lease,
-   * counted from the call. Retried for `releaseRetryMs`. Rejects with LOST if the token does not hold the key.
+   * Extends the lease of the grant of `key` that has `token`, whichever process acquired it, and never shortens it. Resolves
+   * with a time in ms: the lease lasts at least this long, counted from the call. Retried for `releaseRetryMs`. Rejects with
+   * LOST if the token does not hold the key.
    *
-   * A holder that uses another client is not notified, and would not know of a shorter lease: `extendAtLeast` avoids that.
-   *
-   * @param leaseMs default: the server's, and then it never shortens the lease
+   * @param leaseMs default: the server's
    */
   extend(key: string, token: number, leaseMs?: number, options?: { signal?: AbortSignal | undefined }): Promise<number>;
 
-  /**
-   * Like `extend`, but never shortens the lease. Resolves with a time in ms: the lease lasts at least this long, counted from
-   * the call.
-   */
+  /** The same as `extend`. */
   extendAtLeast(key: string, token: number, leaseMs?: number, options?: { signal?: AbortSignal | undefined }): Promise<number>;
 
   /**
@@ -304,8 +300,8 @@ export interface AcquireOptions {
   /** After it, without an extension, the server takes the key back by itself. Default: the server's, 30,000 if it is not set there. */
   leaseMs?: number | undefined;
   /**
-   * The longest wait in the queue; 0 = take it now or not at all. Default: no limit. Once such a wait has reached a node, it
-   * goes on through an outage, with a process warning.
+   * The longest wait in the queue; 0 = take it now or not at all. Default: no limit. Once a wait has reached a node, it
+   * goes on through an outage, with a process warning, until its limit.
    */
   waitMs?: number | undefined;
   /**

@@ -31,13 +31,15 @@ const EARLY_LOSSES = {
  *
  * @param {import("./core.js").Core} core
  * @param {import("./options.js").Order} order
- * @param {{ patient?: boolean }} how
+ * @param {object} how
+ * @param {boolean} [how.patient] an unlimited wait outlasts an outage even before it has reached a queue
+ * @param {boolean} [how.continues] it is part of a wait that has reached a node, so it outlasts an outage until its limit
  * @returns {Promise<Hold>}
  */
-export async function acquire(core, order, { patient = core.settings.patience } = {}) {
+export async function acquire(core, order, { patient = core.settings.patience, continues = false } = {}) {
   order.signal?.throwIfAborted();
   if (core.closing) throw closedError(`acquire "${order.key}"`);
-  const acquisition = new Acquisition(core, order, patient);
+  const acquisition = new Acquisition(core, order, { patient, continues });
   try {
     return await acquisition.run();
   } finally {
@@ -50,7 +52,7 @@ class Acquisition {
   #core;
   #order;
   #trip;
-  #until = Infinity; // when the wait is over, in running time; it begins when a node is asked
+  #until = Infinity; // when the wait is over, in running time; a new wait begins when a node is asked
   /** @type {Request} */
   #request;
   /**
@@ -74,9 +76,9 @@ class Acquisition {
   /**
    * @param {import("./core.js").Core} core
    * @param {import("./options.js").Order} order
-   * @param {boolean} patient
+   * @param {{ patient: boolean, continues: boolean }} how
    */
-  constructor(core, order, patient) {
+  constructor(core, order, { patient, continues }) {
     const { key, owner, leaseMs, waitMs, slots, weight, resize, value, shared, bound, ticket, onContended, signal, resource } = order;
     this.#core = core;
     this.#order = order;
@@ -91,6 +93,10 @@ class Acquisition {
       ticket: ticket ?? newTicket(), // names the attempt: a repeat never queues twice, nor takes a second grant
       waitMs: 0, repeated: false, // each try sets these on its copy; adding properties to a copy is slow in V8
     };
+    if (continues && waitMs > 0) {
+      this.#trip.patient = true;
+      this.#until = this.#trip.deadline = runningTime() + waitMs;
+    }
   }
 
   end() {
@@ -115,11 +121,11 @@ class Acquisition {
     const began = runningTime();
     // It is for the queue: however short it is, a client that has just been made may connect.
     if (this.#until === Infinity && this.#order.waitMs > 0) this.#until = this.#trip.deadline = began + this.#order.waitMs;
-    if (began >= this.#until) {
+    if (this.#asked > 0 && began >= this.#until) {
       throw this.#notGrantedInOutage(new HoldfastError("NO_ACTIVE", "no active node: the wait ended before the request could be retried"));
     }
     // Rounded up, as 0 would mean for ever.
-    const waitMs = this.#until === Infinity ? 0 : Math.ceil(this.#until - began);
+    const waitMs = this.#until === Infinity ? 0 : Math.max(Math.ceil(this.#until - began), 1);
     const request = { ...this.#request, waitMs };
     this.#request.flags = (request.flags ?? 0) | RETRY; // from now on it may have been sent before
 
@@ -235,7 +241,7 @@ class Acquisition {
   #conclude(answer) {
     const { reply } = answer;
     // It may have a queue position, which outlasts an outage.
-    if ((!reply || reply.status === "M") && this.#order.waitMs === Infinity) this.#trip.patient = true;
+    if ((!reply || reply.status === "M") && this.#order.waitMs > 0) this.#trip.patient = true;
     if (!reply || reply.inDoubt) this.#unanswered = answer.connection;
     // Only a delayed copy of an earlier try can replace a request whose ticket was generated.
     // With a caller's ticket, each try that has stalled may do so once.
@@ -278,7 +284,7 @@ class Acquisition {
    * @param {HoldfastError} error
    */
   #explain(error) {
-    if (error.code !== "NO_ACTIVE" || !this.#asked || runningTime() < this.#until) return error;
+    if (error.code !== "NO_ACTIVE" || runningTime() < this.#until) return error;
     return this.#notGrantedInOutage(error);
   }
 

@@ -28,11 +28,11 @@ export async function acquireAll(core, keys, options) {
   // By UTF-8 bytes, as in the other clients. JavaScript's own order differs above U+FFFF.
   const sorted = [...orders].sort((a, b) => Buffer.compare(Buffer.from(a.key), Buffer.from(b.key)));
   const deadline = runningTime() + (orders[0]?.waitMs ?? 0);
-  let { patience } = core.settings;
+  let isRepeat = false;
   do {
-    const holds = await gather(core, sorted, deadline, patience);
+    const holds = await gather(core, sorted, deadline, isRepeat);
     if (holds) return bundle(orders.map((order) => new Lock(/** @type {Hold} */ (holds.get(order)))));
-    patience = true; // a node has been reached
+    isRepeat = true;
   } while (runningTime() < deadline);
   throw new HoldfastError("NOT_ACQUIRED", "keys not acquired: one was lost before the last was granted");
 }
@@ -58,10 +58,10 @@ function readOrders(keys, options) {
  * @param {Core} core
  * @param {Order[]} orders
  * @param {number} deadline
- * @param {boolean} patience whether an unlimited wait for the first key outlasts an outage, as those for later keys do
+ * @param {boolean} isRepeat a node has been reached, so the wait for the first key outlasts an outage, as those for later keys do
  * @returns {Promise<Map<Order, Hold> | null>} null if one was lost on the way; then nothing is held
  */
-async function gather(core, orders, deadline, patience) {
+async function gather(core, orders, deadline, isRepeat) {
   /** @type {Map<Order, Hold>} */
   const holds = new Map();
   const signal = orders[0]?.signal;
@@ -74,7 +74,7 @@ async function gather(core, orders, deadline, patience) {
     for (let ahead = MAX_AHEAD; holds.size < orders.length;) {
       const order = orders[holds.size];
       const waitMs = Math.max(Math.ceil(deadline - runningTime()), 0);
-      holds.set(order, await take(core, { ...order, waitMs }, patience || holds.size > 0));
+      holds.set(order, await take(core, { ...order, waitMs }, isRepeat || holds.size > 0));
       const later = orders.slice(holds.size, holds.size + ahead);
       // Two calls that cannot wait could each take one of the keys, and both fail.
       if (later.length < 2 || runningTime() >= deadline) continue;
@@ -98,10 +98,10 @@ async function gather(core, orders, deadline, patience) {
 /**
  * @param {Core} core
  * @param {Order} order
- * @param {boolean} [patient]
+ * @param {boolean} [continues] see `acquire`
  */
-function take(core, order, patient) {
-  return acquire(core, { ...order, gathering: true, onLost: undefined }, { patient });
+function take(core, order, continues) {
+  return acquire(core, { ...order, gathering: true, onLost: undefined }, { continues });
 }
 
 /**

@@ -30,26 +30,27 @@ export async function release(core, grant) {
 }
 
 /**
+ * It never shortens the lease, because a holder in another process would not learn of that.
+ *
  * @param {Core} core
  * @param {Grant} grant
- * @param {{ leaseMs: number, atLeast: boolean, signal: AbortSignal | undefined }} how
+ * @param {{ leaseMs: number, signal: AbortSignal | undefined }} how
  * @returns {Promise<number>} the lease in ms, counted from the call
  */
-export async function extend(core, grant, { leaseMs, atLeast, signal }) {
+export async function extend(core, grant, { leaseMs, signal }) {
   const { key, token } = grant;
   const began = now();
   const deadline = runningTime() + core.settings.releaseRetryMs;
   const handles = handlesOf(core, grant);
   if (handles.length > 0) {
-    await Promise.all(handles.map((hold) => hold.extend(leaseMs, signal, { atLeast, deadline })));
+    await Promise.all(handles.map((hold) => hold.extend(leaseMs, signal, { atLeast: true, deadline })));
     return Math.floor(Math.min(...handles.map((hold) => hold.until)) - began);
   }
-  const options = atLeast || !leaseMs ? AT_LEAST : 0;
   const trip = new Trip(core, { signal, deadline, patient: true, urgent: true });
   try {
     const reply = await trip.repeat((connection) => {
       /** @type {import("./wire.js").Request} */
-      const request = { op: "E", key, token, leaseMs: core.floors.clamp(token, leaseMs, connection), options };
+      const request = { op: "E", key, token, leaseMs: core.floors.clamp(token, leaseMs, connection), options: AT_LEAST };
       return trip.response(connection, connection.send(request, () => {}));
     });
     if (reply.status !== "E") throw lostError(key, Number(token), "denied");

@@ -3,14 +3,14 @@ import { afterRunning, now } from "./clock.js";
 import { Connection } from "./connection.js";
 import { serverError, tooOldError } from "./errors.js";
 import { identityOf } from "./identity.js";
-import { sharedLookup } from "./lookup.js";
+import { withTimeout } from "./lookup.js";
 import { watchHandshake } from "./slowlinks.js";
 import { connectTls } from "./tls.js";
 import { tlsFor } from "./tokentls.js";
 import { ANSWERS_CHALLENGES, BASELINE, encodeRequest, DETAILS, EPOCHS, HELLO_ID, LIST_NODES, ReplyReader, VERSION } from "./wire.js";
 
-/** Bounds dialling, the TLS handshake and the hello together. */
-export const CONNECT_TIMEOUT_MS = 5000;
+/** Bounds the TCP and TLS handshakes and the hello together. It starts when the lookup has returned. */
+const CONNECT_TIMEOUT_MS = 5000;
 
 /** Node does not exit while a TCP handshake is pending, even on an unreferenced socket. An idle client gives one this long. */
 const IDLE_DIAL_MS = 1500;
@@ -36,6 +36,8 @@ const SOFTWARE = "holdfast-js/0.5.0"; // tools/release/version.sh writes the ver
 /**
  * @typedef {object} Hooks
  * @property {(abort: (reason: Error) => void) => void} onSocket is given what ends the attempt
+ * @property {import("./lookup.js").Lookup} lookup unless the TLS options have one
+ * @property {() => void} onResolved the lookup has returned
  * @property {() => boolean} isIdle
  * @property {Set<string>} slowLinks see slowlinks.js
  * @property {(found: import("./identity.js").Identity) => void} admit throws if the node that sent the welcome is refused
@@ -49,29 +51,47 @@ const SOFTWARE = "holdfast-js/0.5.0"; // tools/release/version.sh writes the ver
  * @param {Hooks} hooks
  * @returns {Promise<Connection>}
  */
-export function dial(address, settings, { onSocket, isIdle, admit, slowLinks }) {
+export function dial(address, settings, { onSocket, lookup, onResolved, isIdle, admit, slowLinks }) {
   return new Promise((resolve, reject) => {
     const tls = tlsFor(settings, address.host);
-    const { socket, verify } = open(address, tls);
     const reader = new ReplyReader();
     let sent = 0;
     let authToken = "";
+    let hasLookup = false;
+    let stopConnectTimer = () => {};
+    let stopIdleTimer = () => {};
+    const stopWaiting = () => {
+      stopConnectTimer();
+      stopIdleTimer();
+    };
     /** @param {unknown} error */
     const fail = (error) => {
       stopWaiting();
       socket.destroy();
       reject(error);
     };
-    const stopWaiting = afterRunning(CONNECT_TIMEOUT_MS, () => {
-      fail(new Error(`${sent === 0 ? "no connection" : "no welcome"} within ${CONNECT_TIMEOUT_MS} ms`));
-    });
-    onSocket(fail);
     const giveUpIfIdle = () => {
       if (!socket.connecting) return;
       if (isIdle()) fail(new Error(`no connection within ${IDLE_DIAL_MS} ms`));
-      else afterRunning(IDLE_DIAL_MS / 10, giveUpIfIdle);
+      else stopIdleTimer = afterRunning(IDLE_DIAL_MS / 10, giveUpIfIdle);
     };
-    afterRunning(IDLE_DIAL_MS, giveUpIfIdle);
+    const startWaiting = () => {
+      stopConnectTimer = afterRunning(CONNECT_TIMEOUT_MS, () => {
+        fail(new Error(`${sent === 0 ? "no connection" : "no welcome"} within ${CONNECT_TIMEOUT_MS} ms`));
+      });
+      stopIdleTimer = afterRunning(IDLE_DIAL_MS, giveUpIfIdle);
+    };
+    const { socket, verify } = open(address, tls, (host, options, done) => {
+      hasLookup = true;
+      stopWaiting(); // a runtime may begin the lookup after `open` has returned
+      withTimeout(tls?.lookup ?? lookup)(host, options, (...answer) => {
+        startWaiting();
+        onResolved();
+        done(...answer);
+      });
+    });
+    if (!hasLookup) startWaiting();
+    onSocket(fail);
 
     socket.unref(); // what keeps the process alive is a call under way: see core.js
     socket.once("connect", () => socket.unref()); // for each further address of a name Node makes a new, referenced handle
@@ -114,11 +134,11 @@ export function dial(address, settings, { onSocket, isIdle, admit, slowLinks }) 
 /**
  * @param {import("./options.js").Address} address
  * @param {Record<string, any> | null} tls
+ * @param {import("./lookup.js").Lookup} lookup
  * @returns {{ socket: import("node:net").Socket, verify?: () => unknown }}
  */
-function open({ host, port, ip }, tls) {
+function open({ host, port, ip }, tls, lookup) {
   const onread = reuseReadBuffer((chunk) => opened.socket.emit("data", chunk));
-  const lookup = tls?.lookup ?? sharedLookup;
   // Try every address of a name, whatever the process's default: "localhost" may be ::1 first, and the node on 127.0.0.1.
   const options = { host: ip ?? host, port, lookup, autoSelectFamily: true, autoSelectFamilyAttemptTimeout: 1000, onread };
   const opened = tls ? connectTls(host, tls, options) : { socket: net.connect(options) };

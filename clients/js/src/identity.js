@@ -6,14 +6,35 @@
  * @property {string} [cluster] as last reported; absent or empty = not stated
  * @property {string} [instance] identifies the process
  * @property {boolean} [active] according to the welcome
+ * @property {string[]} [peers] each as NAME or NAME#INSTANCE
  */
 
 /**
  * @param {import("./wire.js").Reply} welcome
  * @returns {Identity}
  */
-export function identityOf({ node, cluster, http = "", role }) {
-  return { node, cluster, instance: /#([^#]+)$/.exec(http)?.[1], active: role === "A" };
+export function identityOf({ node, cluster, http = "", role, peers }) {
+  return { node, cluster, instance: /#([^#]+)$/.exec(http)?.[1], active: role === "A", peers: peers ? peers.split(" ") : [] };
+}
+
+/**
+ * Whether two nodes belong to two clusters. Different IDs alone do not show that: they can differ within a priority cluster.
+ *
+ * @param {Identity} a
+ * @param {Identity} b
+ */
+export function areSeparate(a, b) {
+  if (!a.cluster || !b.cluster || a.cluster === b.cluster) return false;
+  if (a.instance && a.instance === b.instance) return false;
+  return !hasPeer(a, b) && !hasPeer(b, a);
+}
+
+/**
+ * @param {Identity} identity
+ * @param {Identity} other
+ */
+function hasPeer({ peers = [] }, { node = "", instance = "" }) {
+  return peers.includes(node) || peers.includes(`${node}#${instance}`);
 }
 
 /**

@@ -2,18 +2,28 @@
 // all other names. So the clients of a process share the pending lookup of a name.
 
 import dns from "node:dns";
+import { after, afterRunning } from "./clock.js";
 
-/** @type {Map<string, Promise<{ address: string, family: number }[]>>} */
+/** @typedef {{ address: string, family: number }[]} Found */
+/** @typedef {{ all?: boolean, family?: number }} Options */
+/** @typedef {(error: Error | null, ...found: any[]) => void} Done */
+/** @typedef {(host: string, options: Options, done: Done) => void} Lookup like dns.lookup */
+
+/** Each dead name server delays a lookup by 5 s. */
+const LOOKUP_TIMEOUT_MS = 30_000;
+
+/** How long a dial waits for a lookup before it uses the name's last answer. */
+const LATE_MS = 250;
+
+/** @type {Map<string, Promise<Found>>} */
 const pending = new Map();
 
 /**
- * A replacement for dns.lookup.
- *
  * @param {string} host
- * @param {{ all?: boolean, family?: number }} options
- * @param {(error: Error | null, ...found: any[]) => void} done
+ * @param {Options} options
+ * @returns {Promise<Found>}
  */
-export function sharedLookup(host, options, done) {
+function resolveShared(host, options) {
   const key = `${host} ${options.family ?? 0}`;
   let lookup = pending.get(key);
   if (!lookup) {
@@ -22,5 +32,83 @@ export function sharedLookup(host, options, done) {
     }).finally(() => pending.delete(key));
     pending.set(key, lookup);
   }
-  lookup.then((found) => (options.all ? done(null, found) : done(null, found[0]?.address, found[0]?.family)), done);
+  return lookup;
+}
+
+/**
+ * @param {Promise<Found>} answer
+ * @param {Options} options
+ * @param {Done} done
+ */
+function deliver(answer, options, done) {
+  answer.then((found) => (options.all ? done(null, found) : done(null, found[0]?.address, found[0]?.family)), done);
+}
+
+/** @type {Lookup} */
+export function sharedLookup(host, options, done) {
+  deliver(resolveShared(host, options), options, done);
+}
+
+/**
+ * Makes a lookup fail after LOOKUP_TIMEOUT_MS.
+ *
+ * @param {Lookup} lookup
+ * @returns {Lookup}
+ */
+export function withTimeout(lookup) {
+  return (host, options, done) => {
+    let isLate = false;
+    const cancel = afterRunning(LOOKUP_TIMEOUT_MS, () => {
+      isLate = true;
+      done(new Error(`the lookup of ${host} did not return within ${LOOKUP_TIMEOUT_MS} ms`));
+    });
+    lookup(host, options, (...answer) => {
+      cancel();
+      if (!isLate) done(...answer);
+    });
+  };
+}
+
+/**
+ * The last answer for each name that one client has dialled. A lookup queues behind the program's own work in Node's thread
+ * pool, which can take longer than a lease. A failed lookup deletes the answer: the address may be another server's by now.
+ */
+export class LastAnswers {
+  /** @type {Map<string, Found>} */
+  #answers = new Map();
+
+  /**
+   * Like sharedLookup, but it gives the last answer if the lookup is late.
+   *
+   * @param {() => void} onOutdated the late lookup has returned an address that the given answer lacked
+   * @returns {Lookup}
+   */
+  lookup(onOutdated) {
+    return (host, options, done) => {
+      const last = this.#answers.get(host);
+      const fresh = resolveShared(host, options);
+      fresh.then((found) => this.#answers.set(host, found), () => this.#answers.delete(host));
+      deliver(last ? freshOrLast(fresh, last, onOutdated) : fresh, options, done);
+    };
+  }
+}
+
+/**
+ * @param {Promise<Found>} fresh
+ * @param {Found} last
+ * @param {() => void} onOutdated
+ * @returns {Promise<Found>}
+ */
+function freshOrLast(fresh, last, onOutdated) {
+  /** @param {Found} found */
+  const compare = (found) => {
+    if (found.some(({ address }) => last.every((known) => known.address !== address))) onOutdated();
+  };
+  return new Promise((resolve, reject) => {
+    const cancel = after(LATE_MS, () => {
+      resolve(last);
+      fresh.then(compare, () => {});
+    });
+    fresh.then(resolve, reject).finally(cancel);
+  });
 }

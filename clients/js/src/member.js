@@ -1,4 +1,5 @@
-import { after, now, stalledMs } from "./clock.js";
+import net from "node:net";
+import { after, now, runningTime, stalledMs } from "./clock.js";
 import { dial } from "./dial.js";
 import { matches, redirectRefusal } from "./identity.js";
 import { dialOverlapping } from "./overlap.js";
@@ -29,6 +30,10 @@ export class Member {
   error = null;
   /** When the address was last dialled, by this member or a scout. */
   dialledAt = 0;
+  /** What `dialledAt` was when all pending attempts had last failed. */
+  failedDialAt = -Infinity;
+  /** How long the latest connection took, with its lookup. */
+  connectMs = 0;
   /**
    * Of the node whose redirect leads here.
    *
@@ -39,6 +44,7 @@ export class Member {
   #roster;
   #settings;
   #spare;
+  #isResolved; // a lookup has returned, or none is needed
   #wanted = false; // somebody asked for a dial after the last one had begun
   #wake = () => {};
   #intervalMs = MIN_REDIAL_MS; // which that request allows between the two
@@ -48,6 +54,8 @@ export class Member {
    * @type {(reason: Error) => void}
    */
   #abort = () => {};
+  /** @type {import("./overlap.js").Attempts["overlap"]} */
+  #overlap = () => {};
 
   /**
    * @param {import("./roster.js").Roster} roster
@@ -61,8 +69,14 @@ export class Member {
     this.followed = followed;
     this.scout = scout;
     this.#spare = spare;
+    this.#isResolved = net.isIP(address.host) !== 0;
     this.#roster = roster;
     this.#settings = settings;
+  }
+
+  /** Whether its first attempt is still in its lookup. */
+  get isResolving() {
+    return !this.#isResolved && !this.connection && !this.error;
   }
 
   /** Returns once the roster is closed or, for a followed address, when its connection has ended. */
@@ -95,14 +109,11 @@ export class Member {
    */
   async #serve(connection) {
     this.#wanted = false;
-    // A node whose connections are all silent gets one scout, so that they do not accumulate when it is only paused.
-    const isDuplicate = this.#roster.members.some(
-      ({ scout, connection: other }) => other?.name === connection.name && (scout || !other.silent),
-    );
-    if (this.scout && !this.address.ip && isDuplicate) {
-      const duplicate = new Error("this node is connected already");
-      connection.end(duplicate);
-      throw duplicate;
+    // No await may come between the comparison with the open connections and `joined`.
+    const refusal = this.#duplicateError(connection) ?? this.#roster.clusters.compare(this, connection.identity);
+    if (refusal) {
+      connection.end(refusal);
+      throw refusal;
     }
     await new Promise((resolve) => {
       this.#abort = (reason) => connection.end(reason);
@@ -120,11 +131,30 @@ export class Member {
     });
   }
 
+  /**
+   * A node whose connections are all silent gets one scout, so that they do not accumulate when it is only paused.
+   *
+   * @param {import("./connection.js").Connection} connection
+   */
+  #duplicateError(connection) {
+    const isDuplicate = this.#roster.members.some(
+      ({ scout, connection: other }) => other?.name === connection.name && (scout || !other.silent),
+    );
+    return this.scout && !this.address.ip && isDuplicate ? new Error("this node is connected already") : null;
+  }
+
+  get #mayOverlap() {
+    return !this.#spare && !this.#roster.slowLinks.has(this.address.name);
+  }
+
   #connect() {
     return dialOverlapping((attempt) => this.#dial(attempt), {
       usesTls: Boolean(tlsFor(this.#settings, this.address.host)),
-      onStart: (abort) => (this.#abort = abort),
-      isUrgent: () => !this.#spare && this.#roster.urgentWaiters > 0 && !this.#roster.slowLinks.has(this.address.name),
+      onStart: ({ abort, overlap }) => {
+        this.#abort = abort;
+        this.#overlap = overlap;
+      },
+      isUrgent: () => this.#roster.urgentWaiters > 0 && this.#mayOverlap,
       onFailure: (error) => this.#roster.attemptFailed(this, error),
     });
   }
@@ -147,10 +177,25 @@ export class Member {
   }
 
   /** @param {import("./overlap.js").Attempt} attempt */
-  #dialOnce(attempt) {
-    const { isIdle, slowLinks } = this.#roster;
-    const onSocket = (/** @type {(reason: Error) => void} */ abort) => (attempt.abort = abort);
-    return dial(this.address, this.#settings, { onSocket, isIdle, slowLinks, admit: (found) => this.#admit(found) });
+  async #dialOnce(attempt) {
+    const { isIdle, slowLinks, lastAnswers } = this.#roster;
+    const began = runningTime();
+    const connection = await dial(this.address, this.#settings, {
+      isIdle,
+      slowLinks,
+      onSocket: (abort) => (attempt.abort = abort),
+      lookup: lastAnswers.lookup(() => this.dialFresh(MIN_REDIAL_MS)),
+      onResolved: () => this.#resolved(),
+      admit: (found) => this.#admit(found),
+    });
+    this.connectMs = runningTime() - began;
+    return connection;
+  }
+
+  #resolved() {
+    if (this.#isResolved) return;
+    this.#isResolved = true;
+    this.#roster.tellChange();
   }
 
   /**
@@ -207,6 +252,16 @@ export class Member {
     this.#intervalMs = intervalMs;
     this.#wanted = true;
     this.#wake();
+  }
+
+  /**
+   * Like `want`, but it does not wait for the end of pending attempts that are `ageMs` old.
+   *
+   * @param {number} ageMs
+   */
+  dialFresh(ageMs) {
+    this.want();
+    if (this.#mayOverlap) this.#overlap(ageMs);
   }
 
   /** @param {Error} reason */

@@ -1,8 +1,11 @@
 import { now, runningTime } from "./clock.js";
+import { ClusterCheck } from "./clusters.js";
 import { isPortError } from "./dial.js";
 import { HoldfastError } from "./errors.js";
+import { Failover } from "./failover.js";
 import { redirectRefusal } from "./identity.js";
 import { ListedInstances, NoPeersError } from "./listed.js";
+import { LastAnswers } from "./lookup.js";
 import { Member, MIN_REDIAL_MS } from "./member.js";
 import { parseAddress } from "./options.js";
 import { OutageLog } from "./outage.js";
@@ -17,12 +20,8 @@ const MAX_HOPS = 3;
 /** Bounds the connections to addresses that nodes have named; beyond it the configured ones are asked instead. */
 const MAX_FOLLOWED = 8;
 
-/**
- * How long after the active was lost an operation goes on although nobody can be reached. The next active is there within
- * two seconds as a rule, but it may have been down itself until then, and the second attempt to reconnect comes up to
- * 5.1 s after the loss.
- */
-export const FAILOVER_MS = 5500;
+/** A node that was only named as active counts as the active node once nothing has refuted that for this long. */
+const UNREFUTED_MS = 1000;
 
 /** Who is connected, who is the active, and who is to be asked. */
 export class Roster {
@@ -39,7 +38,15 @@ export class Roster {
    * @type {Set<string>}
    */
   slowLinks = new Set();
+  /**
+   * The members of the configured addresses.
+   *
+   * @type {Member[]}
+   */
+  listedMembers = [];
   outageLog = new OutageLog();
+  failover = new Failover();
+  lastAnswers = new LastAnswers();
   search = new Search(this);
 
   #settings;
@@ -49,7 +56,7 @@ export class Roster {
   /** @type {Set<Promise<void>>} */
   #running = new Set();
   #lostActiveAt = -Infinity;
-  #failoverEnds = -Infinity; // in running time
+  #activeSince = -Infinity; // in running time
   /** @type {Connection[]} */
   #usable = [];
   #turn = 0;
@@ -89,11 +96,16 @@ export class Roster {
     this.isIdle = events.isIdle;
     this.listed = new ListedInstances(settings.addresses);
     this.scouts = new Scouts(this, settings);
+    this.clusters = new ClusterCheck(this, settings.addresses.length, () => {
+      this.#relist();
+      this.tellChange();
+    });
   }
 
   start() {
     const { addresses } = this.#settings;
-    for (const address of addresses) this.add(new Member(this, address, this.#settings));
+    this.listedMembers = addresses.map((address) => new Member(this, address, this.#settings));
+    for (const member of this.listedMembers) this.add(member);
     // A single address gets two connections, so that a brief drop of one interrupts nothing.
     if (addresses.length === 1) this.add(new Member(this, addresses[0], this.#settings, { spare: true }));
     this.configured = this.#members.length;
@@ -117,7 +129,24 @@ export class Roster {
    * @param {number} intervalMs
    */
   redial(intervalMs) {
-    for (const member of this.#members.slice(0, this.#settings.addresses.length)) member.want(intervalMs);
+    for (const member of this.listedMembers) member.want(intervalMs);
+  }
+
+  /** Starts the dials that a try waits for, unless another try has just started them. */
+  dialFresh() {
+    for (const member of this.listedMembers) member.dialFresh(this.failover.allowanceMs);
+    this.explore(MIN_REDIAL_MS);
+  }
+
+  /**
+   * Whether no node is connected, no discovered address is being dialled, and each configured one has failed a dial that
+   * began since `time`.
+   *
+   * @param {number} time
+   */
+  hasFailedSince(time) {
+    if (this.#members.some(({ connection, followed }) => connection || followed)) return false;
+    return this.listedMembers.every(({ failedDialAt }) => failedDialAt >= time);
   }
 
   /**
@@ -192,9 +221,9 @@ export class Roster {
     return this.scouts.untried || this.#configured().some(({ connection, error }) => !connection && !error);
   }
 
-  /** How much longer a failover may take. */
-  failoverMs() {
-    return Math.max(this.#failoverEnds - runningTime(), 0);
+  /** Whether a new client still waits for a first lookup, or for the addresses that it has to compare. */
+  get isStarting() {
+    return this.clusters.isWaiting || this.listedMembers.some(({ isResolving }) => isResolving);
   }
 
   /** The refusal, if every configured address refuses this client, is too old, or speaks another protocol. */
@@ -210,6 +239,8 @@ export class Roster {
 
   /** The configured addresses, with what is wrong with each. */
   describe() {
+    const { conflict } = this.clusters;
+    if (conflict) return conflict.reason;
     const explained = this.#members.filter(({ connection }) => connection?.standby && connection.outageReason);
     const reasons = new Map(explained.map(({ address, connection }) => [address.name, connection?.outageReason]));
     const texts = [...this.#configured(), ...explained].map(({ address, connection, error }) => {
@@ -247,6 +278,8 @@ export class Roster {
     member.node = welcome.node ?? "";
     member.error = null;
     connection.standby = welcome.role !== "A";
+    this.failover.welcomed(member.connectMs);
+    this.clusters.welcomed(member.connectMs);
     this.#events.tell("connect", { address: member.address.name, node: member.node });
     const rivals = this.#rivals(connection);
     if (rivals.length > 0) {
@@ -301,6 +334,7 @@ export class Roster {
       this.#remove(member);
       if (!member.scout) this.#shunned.set(member.address.name, now() + MIN_REDIAL_MS);
     }
+    if (!isExcused(member, error)) member.failedDialAt = member.dialledAt;
     this.attemptFailed(member, error);
   }
 
@@ -309,12 +343,11 @@ export class Roster {
    * @param {Error} error
    */
   attemptFailed(member, error) {
-    // A new standalone node may be accepted at the next address. That excuses one failure, so that calls still end.
-    const isExcused = isNewInstance(error) && !isNewInstance(member.error);
+    if (!member.scout && !isExcused(member, error)) this.failures++;
     member.error = error;
-    if (!member.scout && !isExcused) this.failures++;
     if (isNewInstance(error)) this.redial(MIN_REDIAL_MS);
     if (member.redirector) this.#redirectFailed(member.address.name, messageOf(error));
+    this.#relist();
     this.tellChange();
   }
 
@@ -334,13 +367,30 @@ export class Roster {
    */
   pushed(connection, push) {
     if (push.op === "M") {
+      this.failover.restart();
       this.moved(connection, push.address, push.node);
     } else if (push.op === "N") {
       this.scouts.setNodes(push.nodes ?? "", push.cluster);
+      this.#compareAgain(connection);
       this.#relist();
+      this.tellChange();
     } else {
       this.#events.pushed(connection, push);
     }
+  }
+
+  /**
+   * Closes a connection whose node has just stated the ID of a second cluster. The peers in its welcome may be outdated, so
+   * only its next welcome can get the list refused.
+   *
+   * @param {Connection} connection
+   */
+  #compareAgain(connection) {
+    const member = this.listedMembers.find((listed) => listed.connection === connection);
+    const error = member && this.clusters.compare(member, connection.identity);
+    if (!error) return;
+    connection.end(new Error(error.message));
+    member.want();
   }
 
   // Who the active is.
@@ -395,6 +445,7 @@ export class Roster {
   #setActive(name) {
     const changed = name !== this.active;
     this.active = name;
+    if (changed) this.#activeSince = runningTime();
     this.#redirect = this.#redirectFailure = null;
     for (const connection of this.connections()) if (connection.name === name) connection.standby = false;
     if (changed) this.#events.tell("active", { node: name });
@@ -404,7 +455,7 @@ export class Roster {
     this.search.lost = this.#hops === 0;
     this.active = "";
     this.#lostActiveAt = now();
-    this.#failoverEnds = runningTime() + FAILOVER_MS;
+    if (this.#hops === 0 || runningTime() - this.#activeSince >= UNREFUTED_MS) this.failover.restart();
   }
 
   connections() {
@@ -496,10 +547,12 @@ export class Roster {
 
   /**
    * Finds the usable connections. They are the first of these that exist: the direct connections to the active node, which
-   * no relay can stall; the others to that node; all that are not known to lead to standbys.
+   * no relay can stall; the others to that node; all that are not known to lead to standbys. A new client has none
+   * until it has compared its addresses.
    */
   #relist() {
-    const candidates = this.connections().filter(({ standby }) => !standby);
+    this.clusters.update();
+    const candidates = this.clusters.hasPassed ? this.connections().filter(({ standby }) => !standby) : [];
     const actives = candidates.filter(({ name }) => name === this.active);
     const direct = actives.filter(({ address, name }) => this.scouts.isOneNode(address, name));
     const before = this.#usable;
@@ -517,6 +570,14 @@ export class Roster {
 
 /** @param {Error | null} error */
 const isNewInstance = (error) => error instanceof NoPeersError && error.isNewInstance;
+
+/**
+ * A new standalone node may be accepted at the next address. That excuses one failure, so that calls still end.
+ *
+ * @param {Member} member which still has its previous error
+ * @param {Error} error
+ */
+const isExcused = (member, error) => isNewInstance(error) && !isNewInstance(member.error);
 
 /** @param {Error & { errors?: Error[] }} error */
 function messageOf(error) {

@@ -1,7 +1,6 @@
 import net from "node:net";
-import { afterRunning, now } from "./clock.js";
-import { CONNECT_TIMEOUT_MS } from "./dial.js";
-import { sharedLookup } from "./lookup.js";
+import { now } from "./clock.js";
+import { sharedLookup, withTimeout } from "./lookup.js";
 import { Member, MIN_REDIAL_MS } from "./member.js";
 import { parseAddress } from "./options.js";
 
@@ -72,14 +71,9 @@ export class Scouts {
   #dialName(address, initial) {
     this.#resolving.add(address);
     if (initial) this.#initialLookups.add(address);
-    const tried = () => {
-      if (this.#initialLookups.delete(address)) this.#roster.tellChange();
-    };
-    const cancel = afterRunning(CONNECT_TIMEOUT_MS, tried);
-    const lookup = /** @type {typeof sharedLookup} */ (this.#settings.tls?.lookup ?? sharedLookup);
+    const lookup = withTimeout(this.#settings.tls?.lookup ?? sharedLookup);
     lookup(address.host, { all: true }, (error, found) => {
-      cancel();
-      tried();
+      if (this.#initialLookups.delete(address)) this.#roster.tellChange();
       this.#resolving.delete(address);
       if (error || !Array.isArray(found) || found.length < 2) return; // the configured member reports failures
       if (initial && found.length === 2 && found[0].family !== found[1].family) return; // usually one dual-stack node
@@ -104,6 +98,15 @@ export class Scouts {
     }
   }
 
+  /**
+   * Whether the latest nodes push has listed `address`.
+   *
+   * @param {string} address
+   */
+  isReported(address) {
+    return [...this.#nodes.values()].some(({ name }) => name === address);
+  }
+
   /** Dials the reported nodes that have no connection. */
   dialNodes() {
     if (now() - this.#nodesDialledAt < MIN_REDIAL_MS) return;
@@ -123,8 +126,8 @@ export class Scouts {
    * @param {number} lostActiveAt
    */
   dialBalancers(everyMs, lostActiveAt) {
-    const { active, members } = this.#roster;
-    for (const member of members.slice(0, this.#settings.addresses.length)) {
+    const { active, listedMembers } = this.#roster;
+    for (const member of listedMembers) {
       const mayForward = this.#unlisted && member.dialledAt < this.#named.at && now() - this.#named.at >= MIN_REDIAL_MS;
       const waited = now() - Math.max(member.dialledAt, lostActiveAt);
       const due = this.suspectsBalancer(member.address.name, member.node)

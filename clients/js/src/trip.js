@@ -1,6 +1,6 @@
 import { afterRunning, now, Pauses, runningTime } from "./clock.js";
 import { closedError, HoldfastError, serverError } from "./errors.js";
-import { FAILOVER_MS } from "./roster.js";
+import { FAILOVER_MS, TryLimit } from "./failover.js";
 
 /** @typedef {import("./connection.js").Connection} Connection */
 /** @typedef {import("./connection.js").Answer} Answer */
@@ -17,7 +17,7 @@ export const RETRY_MS = 200;
 
 /**
  * How long nodes may answer without serving before an operation gives up: several times what a failover takes. An acquire
- * that was to wait for less gives up sooner, but not before FAILOVER_MS.
+ * that was to wait for less gives up sooner: see failover.js.
  */
 export const NO_ACTIVE_MS = 10_000;
 
@@ -65,7 +65,7 @@ export const decision = ({ reply }) => (reply && reply.status !== "M" && reply.s
 export class Trip {
   /** Ends it too. */
   until;
-  /** Like `until`, but in running time. */
+  /** Like `until`, but in running time. For an acquire it is the caller's limit, otherwise the client's own. */
   deadline;
   /** Failures do not end it. An acquire warns instead. */
   patient;
@@ -90,6 +90,7 @@ export class Trip {
   #urgent;
   #wake = () => {};
   #searchMs;
+  #tryLimit; // null unless it is an acquire with a limit
 
   #pauses = new Pauses();
   #since = Infinity; // since when no node has served, in running time
@@ -122,6 +123,7 @@ export class Trip {
     this.#signal = signal;
     this.#background = background;
     this.#searchMs = Math.min(Math.max(waitMs, FAILOVER_MS), NO_ACTIVE_MS);
+    this.#tryLimit = waitMs < Infinity ? new TryLimit(core.roster, Math.min(waitMs, NO_ACTIVE_MS)) : null;
     this.#failuresBefore = core.roster.failures;
     this.until = until;
     this.deadline = deadline;
@@ -219,22 +221,66 @@ export class Trip {
     const { roster } = this.#core;
     const since = this.#backloggedSince;
     this.#backloggedSince = 0;
-    for (;;) {
+    for (let isFirst = true; ; isFirst = false) {
       this.check();
+      const conflict = this.#acquiring || !roster.clusters.hasPassed ? roster.clusters.conflict : null;
+      if (conflict) {
+        if (isFirst) conflict.member.want();
+        await this.#awaitOneCluster();
+        continue;
+      }
       const connection = (since && roster.caughtUp(since)) || roster.pick();
       if (connection) return connection;
       if (this.#core.closing) throw closedError(); // what works on in the background has nobody left to ask
       this.#since = Math.min(this.#since, runningTime());
-      this.#judge(roster.answering);
-      if (this.#urgent) roster.redial(RETRY_MS); // a failed dial changes the roster, so this asks again
-      const left = (roster.answering ? Math.max(this.#since + this.#searchMs - runningTime(), 0) : roster.failoverMs()) || Infinity;
-      if (this.#urgent) roster.urgentWaiters++;
-      try {
-        await roster.search.during(() => this.#sleep(left, { orChange: true }));
-      } finally {
-        if (this.#urgent) roster.urgentWaiters--;
-      }
+      await (roster.isStarting ? this.#awaitStart() : this.#search(this.#nextCheckMs()));
     }
+  }
+
+  /** Waits for a change while the listed addresses lead to two clusters. A call that can give up does so at once. */
+  async #awaitOneCluster() {
+    if (!this.#acquiring && this.deadline < Infinity) throw this.noActive();
+    this.#giveUpUnlessPatient();
+    await this.#sleep(Infinity, { orChange: true });
+  }
+
+  /** Waits for a change while the client is starting. That time counts towards none of the client's own limits. */
+  async #awaitStart() {
+    const { deadline } = this;
+    const began = runningTime();
+    if (!this.#acquiring) this.deadline = Infinity;
+    await (this.#core.roster.clusters.isWaiting ? this.#sleep(Infinity, { orChange: true }) : this.#search(Infinity));
+    const waitedMs = runningTime() - began;
+    this.#since += waitedMs;
+    if (!this.#acquiring) this.deadline = deadline + waitedMs;
+  }
+
+  /**
+   * Looks for the active node until the roster changes.
+   *
+   * @param {number} ms at most
+   */
+  async #search(ms) {
+    const { roster } = this.#core;
+    if (this.#urgent) roster.redial(RETRY_MS); // a failed dial changes the roster, so this asks again
+    if (this.#urgent) roster.urgentWaiters++;
+    try {
+      await roster.search.during(() => this.#sleep(ms, { orChange: true }));
+    } finally {
+      if (this.#urgent) roster.urgentWaiters--;
+    }
+  }
+
+  /** How long the search may go on before this is asked again. Throws if it is time to give up. */
+  #nextCheckMs() {
+    const { roster } = this.#core;
+    if (this.#tryLimit && !this.patient) {
+      const ms = roster.refusal ? 0 : this.#tryLimit.check(this.#since);
+      if (ms === 0) throw this.noActive();
+      return ms;
+    }
+    this.#judge(roster.answering);
+    return (roster.answering ? Math.max(this.#since + this.#searchMs - runningTime(), 0) : roster.failover.remainingMs) || Infinity;
   }
 
   /**
@@ -248,8 +294,8 @@ export class Trip {
     if (roster.refusal) throw this.noActive();
     const tried = answering
       ? runningTime() - this.#since >= this.#searchMs
-      : roster.failures - this.#failuresBefore >= roster.configured && roster.failoverMs() === 0 && !roster.untried;
-    if (tried) this.#giveUpUnlessPatient(explain);
+      : roster.failures - this.#failuresBefore >= roster.configured && roster.failover.remainingMs === 0;
+    if (tried && !roster.untried) this.#giveUpUnlessPatient(explain);
   }
 
   /** @param {() => Error} explain */

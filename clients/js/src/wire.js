@@ -104,6 +104,7 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * @property {number} [waiters]
  * @property {string} [nodes] the cluster, as NAME=HOST:PORT#INSTANCE separated by spaces
  * @property {string} [cluster] of a nodes push and a welcome: the cluster's ID
+ * @property {string} [peers] of a welcome: NAME or NAME#INSTANCE, separated by spaces
  * @property {number} [code]
  * @property {string} [message]
  * @property {string} [detail] of "not granted": a holder's label; of a redirect: why no node serves
@@ -479,7 +480,9 @@ const DECODERS = {
     if (!fields.has(8)) return;
     reply.features = fields.u32();
     reply.graceMs = fields.u32();
-    if (fields.hasText()) reply.cluster = fields.text();
+    if (!fields.hasText()) return;
+    reply.cluster = fields.text();
+    if (fields.hasText()) reply.peers = fields.text();
   },
   AA(reply, fields) {
     reply.token = fields.u64();

@@ -29,9 +29,9 @@ for (const whose of ["own", "another client's"]) {
     assert.ok((await client.extend(key, token, 600_000)) >= 600_000);
     assert.ok((await client.extendAtLeast(key, token, 60_000)) >= 60_000);
     assert.ok((await leaseLeft(key)) > 500);
-    await client.extend(key, token, 100_000);
-    assert.ok((await leaseLeft(key)) <= 100);
-    if (client === holder) assert.ok(lock.remainingMs > 60_000 && lock.remainingMs <= 100_000);
+    assert.ok((await client.extend(key, token, 100_000)) >= 100_000);
+    assert.ok((await leaseLeft(key)) > 500);
+    if (client === holder) assert.ok(lock.remainingMs > 500_000);
 
     await assert.rejects(client.release("another key", token), { code: "LOST" });
     assert.equal(lock.held, true);

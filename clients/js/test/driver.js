@@ -61,7 +61,7 @@ const commands = {
   new({ addrs, options = {} }) {
     const given = Object.entries(options).filter(([name]) => OPTIONS[name]);
     client = new Client(addrs, Object.fromEntries(given.map(([name, value]) => [OPTIONS[name], value])));
-    return { ops: ["holders", "follow", "weight", "block", "max-hold", "pools"] };
+    return { ops: ["holders", "follow", "weight", "block", "max-hold", "pools", "extend-token"] };
   },
 
   async acquire({
@@ -89,6 +89,10 @@ const commands = {
     const lock = await acquires.get(of).lock;
     await lock.extend(leaseMs);
     return { until_ms: Math.floor(lock.remainingMs) };
+  },
+
+  async "extend-token"({ key, token, lease_ms: leaseMs }) {
+    await client.extend(key, token, leaseMs);
   },
 
   async follow({ key }) {

@@ -87,6 +87,9 @@ for (const how of ["crashed", "silent"]) {
   }));
 }
 
+/** A wait that has reached a node reports the outage as its cause. */
+const isOutage = (error) => (error.cause ?? error).code === "NO_ACTIVE";
+
 /** Runs `prepare`, expects that no node serves afterwards, and passes the hosts that were dialled to `check`. */
 function findsNoActive(options, route, prepare, check) {
   return simulate({}, async () => {
@@ -96,7 +99,7 @@ function findsNoActive(options, route, prepare, check) {
       await client.ready();
       await sleep(10);
       await prepare(cluster);
-      await assert.rejects(client.acquire("jobs", { waitMs: 60_000 }), { code: "NO_ACTIVE" });
+      await assert.rejects(client.acquire("jobs", { waitMs: 10_000 }), isOutage);
       check(cluster.dialled);
     } finally {
       await client.close();
@@ -114,7 +117,7 @@ for (const [reported, found] of [["ours", "ours"], ["ours", "theirs"], ["ours", 
       await sleep(10);
       await cluster.failFirst("crashed");
       const acquired = client.acquire("jobs", { waitMs: 60_000 });
-      await (reported === found ? acquired : assert.rejects(acquired, { code: "NO_ACTIVE" }));
+      await (reported === found ? acquired : assert.rejects(acquired, isOutage));
     } finally {
       await client.close();
     }

@@ -4,20 +4,22 @@ import dns from "node:dns";
 import net from "node:net";
 import { test } from "node:test";
 import { Client } from "../src/index.js";
-import { Link, LOSSLESS, simulate, SimulatedNode } from "./simulated.js";
+import { Link, LOSSLESS, simulate, SimulatedNode, sleep } from "./simulated.js";
 
 export const texts = (...values) => Buffer.concat(values.flatMap((value) => [Buffer.from([0, value.length]), Buffer.from(value)]));
 
 /** An active node, or a standby if `redirect` has the address of n2. */
 export class Server extends SimulatedNode {
+  peers = "";
+
   constructor(name, instance, cluster = "", redirect = null) {
     super(3, 5000, name);
     Object.assign(this, { name, instance, cluster, redirect });
   }
 
   answer(request) {
-    const { name, instance, cluster, redirect } = this;
-    if (request.op === "H") new SimulatedNode(LOSSLESS, 5000, name, redirect === null ? "A" : "S", instance, cluster).answer(request);
+    const { name, instance, cluster, peers, redirect } = this;
+    if (request.op === "H") new SimulatedNode(LOSSLESS, 5000, name, redirect === null ? "A" : "S", instance, cluster, peers).answer(request);
     else if ("ARE".includes(request.op) && redirect !== null) request.reply("M", texts(redirect, redirect && "n2"));
     else super.answer(request);
   }
@@ -58,6 +60,11 @@ export class Network {
     else process.nextTick(answer);
   }
 
+  /** Waits for the pending lookups, which the next test would share. */
+  finishLookups() {
+    return sleep(Math.max(...this.#threads) - performance.now() + 1);
+  }
+
   connect({ host, lookup = dns.lookup }) {
     const socket = new Socket(null);
     const open = (error, found) => setTimeout(() => {
@@ -94,5 +101,6 @@ export const networkTest = (name, work) => test(name, (t) => simulate({}, async 
     await work(network, t);
   } finally {
     await Promise.all(network.clients.map((client) => client.close()));
+    await network.finishLookups();
   }
 }));

@@ -2,8 +2,9 @@
 
 import assert from "node:assert/strict";
 import { Hold } from "../src/hold.js";
+import { tryWithLock } from "../src/index.js";
 import { networkTest, Server } from "./network.js";
-import { NOWHERE, sleep } from "./simulated.js";
+import { assertAbout, NOWHERE, sleep } from "./simulated.js";
 
 /** @typedef {import("./network.js").Network} Network */
 
@@ -50,6 +51,64 @@ outageTest("waiters go on, and each long outage is one warning", async ({ networ
   await waits;
 });
 
+const LIMITED_WAITS = {
+  acquire: (client, options) => client.acquire("jobs", options),
+  withLock: (client, options) => client.withLock("jobs", options, assert.fail),
+  lead: (client, options) => client.lead("jobs", options, assert.fail),
+  acquireAll: (client, options) => client.acquireAll(["jobs", "more"], options),
+  async tryWithLock(client, options) {
+    const result = await tryWithLock(client, "jobs", options, assert.fail);
+    assert.equal(result.outcome, "unavailable");
+    result.get();
+  },
+};
+
+for (const [name, wait] of Object.entries(LIMITED_WAITS)) {
+  outageTest(`a limited ${name} ends on time, and names the outage`, async ({ network, warnings }) => {
+    const began = performance.now();
+    const stopped = stop(network, 40_000);
+    const error = await wait(network.start(ADDRESS), { waitMs: 30_000 }).catch((thrown) => thrown);
+    assertAbout(performance.now() - began, 30_000);
+    assert.deepEqual([error.code, error.cause?.code], ["NOT_ACQUIRED", "NO_ACTIVE"]);
+    assert.match(error.message, /^"jobs" not acquired: not granted within 30000 ms: no active node: 10\.0\.0\.1:7620: refused$/);
+    assert.equal(warnings[0], "no active node: 10.0.0.1:7620: refused; still trying");
+    await stopped;
+  });
+}
+
+outageTest("a limited group ends on time if the outage begins between two keys", async ({ network, node }) => {
+  node.intercept("A", (request) => {
+    node.answer(request);
+    network.refusing = [ADDRESS];
+    for (const link of node.links) link.destroy();
+  });
+  const began = performance.now();
+  const wait = network.start(ADDRESS).acquireAll(["a", "b"], { waitMs: 20_000 });
+  await assert.rejects(wait, { code: "NOT_ACQUIRED", message: /"b".*no active node/ });
+  assertAbout(performance.now() - began, 20_000);
+});
+
+outageTest("a try late in a failover finds a node that is back before its end", async ({ network, node }) => {
+  const client = network.start(ADDRESS);
+  node.hook = () => false;
+  const stopped = stop(network, 4500);
+  await sleep(2000 + 4000);
+  assert.ok(await client.tryAcquire("jobs"));
+  await stopped;
+});
+
+outageTest("tries in a known outage share their dials", async ({ network, t }) => {
+  const client = network.start(ADDRESS);
+  const stopped = stop(network, 20_000);
+  await sleep(10_000);
+  const { mock } = t.mock.method(network, "connect");
+  const began = performance.now();
+  await Promise.all(Array.from({ length: 100 }, () => assert.rejects(client.tryAcquire("jobs"), { code: "NO_ACTIVE" })));
+  assert.ok(performance.now() - began < 300);
+  assert.ok(mock.callCount() <= 3, `${mock.callCount()} dials`); // one may be the spare connection's
+  await stopped;
+});
+
 outageTest("a redirected waiter goes on", async ({ network, node, warnings }) => {
   const wait = network.start(ADDRESS).acquire("jobs");
   await sleep(2000);
@@ -93,7 +152,7 @@ outageTest("a limit, a signal and a refusal still end a wait", async ({ network,
   const client = network.start(ADDRESS);
   const controller = new AbortController();
   const ended = Promise.all([
-    assert.rejects(client.acquire("a", { waitMs: 600_000 }), { code: "NO_ACTIVE" }),
+    assert.rejects(client.acquire("a", { waitMs: 15_000 }), { code: "NOT_ACQUIRED" }),
     assert.rejects(client.acquire("b", { signal: controller.signal }), { name: "AbortError" }),
     assert.rejects(client.acquire("c"), { code: "UNAUTHORIZED" }),
   ]);

@@ -46,6 +46,7 @@ for (const atFirst of ["ours", ""]) { // without an ID, the connection is accept
 networkTest("a redirect to a configured address is followed", async (network) => {
   const [, target] = network.cluster("ours", "theirs");
   target.redirect = "";
+  target.peers = "n1#a";
   setTimeout(() => (target.redirect = null), 1000);
   assert.ok(await network.start("n1.test", "n2.test").tryAcquire("jobs"));
   assert.equal(target.links.length, 1);
@@ -106,6 +107,5 @@ networkTest("a slow lookup does not delay another name", async (network) => {
   for (let n = 0; n < 3; n++) network.start("n1.test", "n2.test");
   const began = performance.now();
   for (const client of network.clients) await client.release("jobs", 7);
-  assert.ok(performance.now() - began < 100);
-  await sleep(20_000);
+  assert.ok(performance.now() - began < 250 + 100); // a new client first waits for the other address
 });
