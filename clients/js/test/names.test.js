@@ -1,6 +1,7 @@
 // What a slow name server or a busy thread pool does to a client.
 
 import assert from "node:assert/strict";
+import { Client } from "../src/index.js";
 import { networkTest, Server } from "./network.js";
 import { abort, assertAbout, sleep } from "./simulated.js";
 
@@ -83,6 +84,7 @@ networkTest("an idle client outlasts a slow lookup", async (network, t) => {
 networkTest("a holder reconnects while its lookup waits for a thread", async (network, t) => {
   const node = serve(network, 0);
   const lock = await network.start("n1.test").acquire("jobs", { leaseMs: 3000, autoExtend: true });
+  await sleep(100); // for the second connection
   network.slowNames = { "n1.test": 20_000 };
   const { mock } = t.mock.method(network, "lookup");
   disconnect(node);
@@ -93,15 +95,16 @@ networkTest("a holder reconnects while its lookup waits for a thread", async (ne
 
 networkTest("a late lookup that has a new address is followed at once", async (network) => {
   const node = serve(network, 0);
-  const client = network.start("n1.test");
-  await client.ready();
+  const client = new Client("n1.test", { reconnectMs: 10 });
+  network.clients.push(client);
+  await sleep(100);
   network.slowNames = { "n1.test": 1000 };
   network.names = { "n1.test": NEW };
   network.servers = { [NEW]: node }; // the old address hangs
   disconnect(node);
   const began = performance.now();
   await client.acquire("jobs");
-  assert.ok(performance.now() - began < 1500 + 1000 + 300); // the pause, the lookup, and the next dial's wait for its own
+  assertAbout(performance.now() - began, 1000 + 250); // the lookup, and the next dial's wait for its own
 });
 
 networkTest("a failed lookup deletes the last answer", async (network) => {
