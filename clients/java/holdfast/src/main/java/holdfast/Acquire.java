@@ -28,6 +28,7 @@ final class Acquire extends Call<Grant> {
     private long droppedAt; // when the last of them was counted
     private @Nullable Postponed postponed;
     private @Nullable Runnable delivery; // of the grant that has arrived
+    private Loop.@Nullable Timer expiry; // of a limited wait in an outage
 
     Acquire(Core core, String key, Spec spec) {
         super(core);
@@ -76,10 +77,19 @@ final class Acquire extends Call<Grant> {
         return Block.excludes(core, ticket) || core.thread().excludes(ticket);
     }
 
-    /** A request with an uncertain outcome has reached a node, which may keep its queue position through the outage. */
     @Override
     boolean isPatient() {
-        return deadline >= FOREVER && (uncertain || spec.patient || core.config.patient());
+        return hasReachedQueue() || (deadline >= FOREVER && (spec.patient || core.config.patient()));
+    }
+
+    /** A request with an uncertain outcome has reached a node, which may keep its queue position through the outage. */
+    private boolean hasReachedQueue() {
+        return spec.maxWait != 0 && (uncertain || spec.reachedNode);
+    }
+
+    /** Whether it gives up early in an outage that has outlasted a failover, as a try does. */
+    private boolean failsFast() {
+        return deadline < FOREVER && !hasReachedQueue() && !core.pool.hasRoute();
     }
 
     private long remainingWait() {
@@ -88,7 +98,38 @@ final class Acquire extends Call<Grant> {
 
     @Override
     long outageLimit() {
-        return Math.clamp(remainingWait(), Pool.FAILOVER, OUTAGE_LIMIT);
+        long dialAndReply = core.pool.dialAllowance() + WAIT_SLACK;
+        return Math.max(Math.clamp(remainingWait(), Pool.FAILOVER, OUTAGE_LIMIT), dialAndReply);
+    }
+
+    @Override
+    long overdueAt() {
+        if (!failsFast()) {
+            return giveUpAt();
+        }
+        long ownTime = Math.max(core.pool.dialAllowance(), Math.min(spec.maxWait, OUTAGE_LIMIT));
+        return Math.min(Math.max(core.pool.failoverEnd(), searchStart + ownTime), giveUpAt());
+    }
+
+    @Override
+    void onParked() {
+        if (failsFast()) {
+            core.pool.dialAfresh();
+        }
+    }
+
+    @Override
+    boolean isBarred() {
+        return core.pool.clusterCheck.isRefused();
+    }
+
+    @Override
+    void limitSearch() {
+        super.limitSearch();
+        if (deadline < FOREVER && hasReachedQueue()) {
+            Loop.cancel(expiry);
+            expiry = core.loop.at(deadline, () -> fail(timedOut(describeOutage())));
+        }
     }
 
     @Override
@@ -98,13 +139,14 @@ final class Acquire extends Call<Grant> {
             fail(notAcquired("this thread already holds the key through another client"));
             return;
         }
+        Loop.cancel(expiry);
         long wait = remainingWait();
         Frame frame = ticket.acquire(wait, core.random());
-        if (wait == 0) {
+        if (wait == 0 && !hasReachedQueue()) {
             send(connection, frame);
         } else { // the lease will count from the last ping
             sendWaiting(connection, frame, Math.min(SECOND, leaseAt(connection) / 3), wait + WAIT_SLACK,
-                    () -> fail(unanswered(connection.address + ": no response")));
+                    () -> fail(timedOut("no active node (" + connection.address + ": no response)")));
         }
     }
 
@@ -231,9 +273,8 @@ final class Acquire extends Call<Grant> {
         }
     }
 
-    /** A node that does not end a wait is an outage: the key may be free. */
-    NotAcquiredException unanswered(String detail) {
-        String outage = "no active node (" + detail + ")";
+    /** Returns the error of a wait that no node has ended. That is an outage: the key may be free. */
+    NotAcquiredException timedOut(String outage) {
         NotAcquiredException error = notAcquired("not granted in time: " + outage);
         error.initCause(new NoActiveException(outage));
         return error;
@@ -273,6 +314,7 @@ final class Acquire extends Call<Grant> {
 
     @Override
     void onFinish(boolean succeeded) {
+        Loop.cancel(expiry);
         if (!succeeded) {
             core.events.observe(Event.Kind.NOT_ACQUIRED, ticket.key, core.loop.now() - began, "");
             Withdrawal.abandon(core, ticket, request, uncertain);

@@ -51,7 +51,7 @@ final class Core implements Loop.Driver {
 
     void start() {
         loop.execute(() -> {
-            pool.endpoints.forEach(Endpoint::hurry);
+            pool.endpoints.forEach(Endpoint::start);
             random(); // slow at first, so it overlaps with the lookups
             Shortage.prepare();
         });

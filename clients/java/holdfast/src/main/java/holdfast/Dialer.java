@@ -2,6 +2,7 @@ package holdfast;
 
 import java.io.IOException;
 import java.net.InetAddress;
+import java.net.UnknownHostException;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.Callable;
@@ -20,6 +21,8 @@ final class Dialer {
     /** Tests replace it to simulate DNS for one client. */
     volatile Resolver resolver = InetAddress::getAllByName;
 
+    final LastAnswers lastAnswers = new LastAnswers();
+
     private final Core core;
     private final Map<String, CompletableFuture<InetAddress[]>> lookups = new HashMap<>();
     private @Nullable CompletableFuture<Credentials> lastRead;
@@ -32,20 +35,33 @@ final class Dialer {
     /** Dials the connection's name. {@code turn} selects among several IP addresses. */
     void dial(Connection connection, int turn) {
         CompletableFuture<Credentials> read = readCredentials();
-        then(lookUp(connection.address.host()), connection, ips -> {
-            InetAddress chosen = ips[Math.floorMod(turn, ips.length)];
-            connection.ip = chosen;
-            then(read, connection, credentials -> connect(connection, chosen, credentials));
-            for (InetAddress other : ips) { // a name may have an address for each node
-                if (!other.equals(chosen) && !core.pool.isHealthy()) {
-                    core.pool.dialExtra(connection.address, other, connection.expectation);
-                }
+        String host = connection.address.host();
+        then(lookUp(host), connection, ips -> {
+            lastAnswers.onResolved(host, ips);
+            dialAnswer(connection, ips, turn, read);
+        }, error -> {
+            InetAddress[] last = error instanceof UnknownHostException ? lastAnswers.onUnknown(host, core.loop.running()) : null;
+            if (last == null) {
+                connection.close(error);
+            } else {
+                dialAnswer(connection, last, turn, read);
             }
         });
     }
 
+    private void dialAnswer(Connection connection, InetAddress[] ips, int turn, CompletableFuture<Credentials> read) {
+        InetAddress chosen = ips[Math.floorMod(turn, ips.length)];
+        connection.onResolved(chosen);
+        then(read, connection, credentials -> connect(connection, chosen, credentials));
+        for (InetAddress other : ips) { // a name may have an address for each node
+            if (!other.equals(chosen) && !core.pool.isHealthy()) {
+                core.pool.dialExtra(connection.address, other, connection.expectation);
+            }
+        }
+    }
+
     void dial(Connection connection, InetAddress ip) {
-        connection.ip = ip;
+        connection.onResolved(ip);
         then(readCredentials(), connection, credentials -> connect(connection, ip, credentials));
     }
 
@@ -92,6 +108,10 @@ final class Dialer {
 
     /** Continues a dial on the I/O thread, or fails it. */
     private <T> void then(CompletableFuture<T> step, Connection connection, Consumer<T> next) {
+        then(step, connection, next, connection::close);
+    }
+
+    private <T> void then(CompletableFuture<T> step, Connection connection, Consumer<T> next, Consumer<Exception> onError) {
         Futures.whenDone(step, (value, error) -> core.loop.execute(() -> {
             if (connection.isClosed()) {
                 return;
@@ -99,7 +119,7 @@ final class Dialer {
             if (error == null) {
                 next.accept(value);
             } else {
-                connection.close(error instanceof Exception e ? e : new IOException(error));
+                onError.accept(error instanceof Exception e ? e : new IOException(error));
             }
         }));
     }

@@ -67,6 +67,10 @@ final class Discovery {
         return false;
     }
 
+    boolean isMember(Address address) {
+        return members.stream().anyMatch(member -> member.address.equals(address));
+    }
+
     /** Dials the node that a redirect names, unless it is connected. Only a welcome or a probe makes it the active node. */
     void onRedirect(Connection from, Reply redirect) {
         if (isConnected(redirect.node)) {
@@ -109,6 +113,14 @@ final class Discovery {
     /** A node serves, so a later redirect begins a new outage. */
     void onActive() {
         redials.clear();
+    }
+
+    /** Returns to the pace of a short outage, for a call that has little time. A search that begins later does so anyway. */
+    void hurry() {
+        since = core.loop.running();
+        pause = Math.min(pause, MAX_PAUSE);
+        nextProbes = Math.min(nextProbes, since + FIRST_PAUSE);
+        nextDials = Math.min(nextDials, since + Pool.REDIAL);
     }
 
     /** Runs the steps that are due, if the pool needs an active node. Returns the time until the next. */

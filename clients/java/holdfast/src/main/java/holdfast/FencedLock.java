@@ -79,9 +79,10 @@ public final class FencedLock implements Lock {
     }
 
     /**
-     * Waits for the lock for at most that time. A failover can add some seconds.
+     * Waits for the lock for at most that time, also through an outage once it has reached a queue. Before that, a failover can add
+     * some seconds.
      *
-     * @throws NoActiveException if no active node can be reached
+     * @throws NoActiveException if no active node can be reached, or the time ends during an outage
      */
     @Override
     public boolean tryLock(long time, TimeUnit unit) throws InterruptedException {
@@ -92,7 +93,7 @@ public final class FencedLock implements Lock {
      * Like {@link #tryLock(long, TimeUnit)}, but throws the reason in place of returning false.
      *
      * @throws NotAcquiredException if the key stays busy, and at once if this thread holds it through {@code withLock}
-     * @throws NoActiveException if no active node can be reached, or the node does not respond
+     * @throws NoActiveException if no active node can be reached, or the time ends during an outage
      */
     public void lockWithin(Duration maxWait) throws InterruptedException {
         if (Block.excludes(core, new Ticket(key, spec))) {
@@ -100,7 +101,7 @@ public final class FencedLock implements Lock {
         }
         NotAcquiredException refusal = enterInterruptibly(Checks.notNegative("maxWait", maxWait));
         if (refusal != null) {
-            throw refusal.getCause() instanceof NoActiveException ? new NoActiveException(String.valueOf(refusal.getMessage())) : refusal;
+            throw refusal;
         }
     }
 
@@ -188,7 +189,7 @@ public final class FencedLock implements Lock {
         return enter(maxWait, Futures::await);
     }
 
-    /** Returns null once the thread has the lock, or else why a limited wait has failed. */
+    /** Returns null once the thread has the lock, or else why a limited wait has failed, unless that is an outage. */
     private <E extends Exception> @Nullable NotAcquiredException enter(long maxWait, Futures.Waiter<Grant, E> waiter) throws E {
         Entry entry = core.thread().locks.get(entryKey);
         if (entry == null) {
@@ -225,6 +226,7 @@ public final class FencedLock implements Lock {
                 return null;
             } catch (NotAcquiredException e) {
                 if (maxWait != Spec.UNSET) {
+                    e.throwIfOutage();
                     return e;
                 }
                 if (!e.late || retries == LATE_GRANT_RETRIES) {

@@ -66,7 +66,7 @@ public final class Grants implements AutoCloseable, Iterable<Grant> {
         while (inOrder.size() < keys.size()) {
             long wait = deadline >= FOREVER ? Spec.UNSET : Math.max(0, deadline - core.loop.now());
             new Acquire(core, keys.get(inOrder.size()), forOneKey(spec, wait)).run(inOrder::add);
-            spec.patient = true; // the call has reached a node
+            spec.reachedNode = true;
             int next = inOrder.size();
             List<String> later = keys.subList(next, Math.min(next + ahead, keys.size()));
             // Two calls that cannot wait could each take one of the keys, and both fail.
@@ -113,7 +113,7 @@ public final class Grants implements AutoCloseable, Iterable<Grant> {
     private boolean collect(Acquire attempt, long deadline) throws InterruptedException {
         Parking.interruptibly(attempt.result, deadline >= FOREVER ? FOREVER : deadline + Acquire.WAIT_SLACK - attempt.core.loop.now());
         if (!attempt.result.isDone()) {
-            throw attempt.unanswered("no response");
+            throw attempt.timedOut("no active node (no response)");
         }
         if (!attempt.hasSucceeded()) {
             return false;

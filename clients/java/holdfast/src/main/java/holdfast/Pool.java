@@ -26,6 +26,7 @@ final class Pool {
     /** How long a failover may take before a call fails because no node can be reached. */
     static final long FAILOVER = 5500 * MILLI;
 
+    private static final long FRESH_DIAL = 500 * MILLI; // see dialAllowance
     private static final int MAX_EXTRAS = 24;
     private static final long IDLE_EXTRA = 10 * SECOND;
     private static final long MIN_TICK = 2 * MILLI;
@@ -40,6 +41,7 @@ final class Pool {
     final Discovery discovery;
     final Dialer dialer;
     final ListCheck listCheck;
+    final ClusterCheck clusterCheck;
     final OutageLog outageLog;
     final StatusSnapshot status = new StatusSnapshot();
 
@@ -50,7 +52,8 @@ final class Pool {
     private List<Connection> route = List.of(); // those of serving that get new requests
     private int turn;
     private String activeNode = "";
-    private long activeLostAt = -FOREVER;
+    private long activeLostAt = -FOREVER; // the first connection counts as a loss, because a failover may be in progress then
+    private long connectTime = -1; // that the last connection took, with its lookup
     private String unavailableNode = "";
     private long unavailableUntil;
     private boolean doubtful; // a connection that is needed is silent, or its node is unavailable
@@ -70,6 +73,7 @@ final class Pool {
             endpoints.add(new Endpoint(core, addresses.get(i % addresses.size()), i / addresses.size()));
         }
         listCheck = new ListCheck(addresses, endpoints);
+        clusterCheck = new ClusterCheck(core, endpoints);
         outageLog = new OutageLog(core);
         status.update(this, "");
     }
@@ -87,6 +91,40 @@ final class Pool {
         return !route.isEmpty();
     }
 
+    /** When a failover should be over, counted from the last loss of the active node. */
+    long failoverEnd() {
+        return activeLostAt + FAILOVER;
+    }
+
+    /** How long a call waits for a fresh dial in an outage that has outlasted a failover. */
+    long dialAllowance() {
+        return FRESH_DIAL + Math.max(connectTime, 0);
+    }
+
+    boolean isInFirstDials() {
+        return endpoints.stream().anyMatch(Endpoint::isInFirstDial);
+    }
+
+    /** The latest {@link Endpoint#firstLookupEnd}. */
+    long firstLookupsEnd() {
+        long end = -FOREVER;
+        for (Endpoint endpoint : endpoints) {
+            end = Math.max(end, endpoint.firstLookupEnd());
+        }
+        return end;
+    }
+
+    /** Finds out within {@link #dialAllowance} whether the cluster is back. */
+    void dialAfresh() {
+        discovery.hurry();
+        endpoints.forEach(Endpoint::dialSoon);
+        onePerAddress().forEach(endpoint -> endpoint.overlapOlderThan(dialAllowance()));
+    }
+
+    private List<Endpoint> onePerAddress() {
+        return endpoints.subList(0, core.config.addresses().size());
+    }
+
     /** Whether the connection's node has recently responded that it is unavailable. */
     boolean isUnavailable(Connection connection) {
         return connection.welcome.node().equals(unavailableNode) && loop.running() < unavailableUntil;
@@ -94,6 +132,9 @@ final class Pool {
 
     /** Returns a connection to the active node, round-robin, except that concurrent requests share a write. */
     @Nullable Connection pick() {
+        if (!clusterCheck.hasStarted()) {
+            return null;
+        }
         for (int i = 0; i <= route.size() && !route.isEmpty(); i++) {
             Connection connection = route.get(Math.floorMod(turn, route.size()));
             if ((i > 0 || connection.isUnflushed()) && !connection.isCongested()) {
@@ -104,8 +145,9 @@ final class Pool {
         return null;
     }
 
-    void park(Call<?> call) {
-        parked.putIfAbsent(call, loop.running());
+    /** Returns false if the call is already parked. */
+    boolean park(Call<?> call) {
+        return parked.putIfAbsent(call, loop.running()) == null;
     }
 
     void unpark(Call<?> call) {
@@ -120,7 +162,7 @@ final class Pool {
 
     /**
      * Dials once, beyond the configured connections. Returns null instead if that would repeat a recent dial or an open connection
-     * to {@code ip}, or if there is no room.
+     * to {@code ip}, if there is no room, or if the address leads to a second cluster.
      */
     @Nullable Connection dialExtra(Address address, @Nullable InetAddress ip, Expectation expectation) {
         List<Connection> extras = new ArrayList<>();
@@ -133,7 +175,7 @@ final class Pool {
                 extras.add(c);
             }
         }
-        if (closed || (extras.size() >= MAX_EXTRAS && !evict(extras))) {
+        if (closed || clusterCheck.hasRefused(address) || (extras.size() >= MAX_EXTRAS && !evict(extras))) {
             return null;
         }
         Connection extra = add(address, expectation);
@@ -160,6 +202,8 @@ final class Pool {
 
     void onOpen(Connection connection, Request hello) {
         slowLinks.remove(connection.address);
+        dialer.lastAnswers.onConnected(connection.address.host());
+        recordConnectTime(loop.running() - connection.dialled);
         Endpoint endpoint = endpointOf(connection);
         boolean active = connection.welcome.active();
         if (endpoint != null) {
@@ -174,6 +218,23 @@ final class Pool {
         } else if (needsDiscovery()) {
             discovery.probe(connection);
         }
+        if (!clusterCheck.hasStarted() || clusterCheck.isRefused()) {
+            reroute();
+        }
+    }
+
+    private void recordConnectTime(long time) {
+        if (connectTime < 0) {
+            activeLostAt = loop.running();
+            clusterCheck.onFirstOpen(time, this::reroute);
+        }
+        connectTime = time;
+    }
+
+    /** The push can account for a listed address, and can change its connection's cluster ID. */
+    void onMembers(Reply push) {
+        discovery.onMembers(push);
+        reroute();
     }
 
     private boolean isRedundant(Connection extra, boolean active) {
@@ -276,10 +337,16 @@ final class Pool {
             activeLostAt = loop.running();
         }
         route = best;
-        status.update(this, route.isEmpty() || isUnavailable(route.getFirst()) ? "" : activeNode);
-        if (!route.isEmpty() && !parked.isEmpty()) {
+        boolean wasRefused = clusterCheck.isRefused();
+        clusterCheck.update();
+        status.update(this, isUsable() ? activeNode : "");
+        if ((!route.isEmpty() || clusterCheck.isRefused() != wasRefused) && !parked.isEmpty()) {
             List.copyOf(parked.keySet()).forEach(Call::dispatch);
         }
+    }
+
+    private boolean isUsable() {
+        return !route.isEmpty() && !isUnavailable(route.getFirst()) && clusterCheck.hasStarted() && !clusterCheck.isRefused();
     }
 
     private boolean needsDiscovery() {
@@ -323,7 +390,7 @@ final class Pool {
         }
         closeReplaced();
         reroute();
-        outageLog.tick(isHealthy());
+        outageLog.tick(isHealthy() && !clusterCheck.isRefused());
         failUnreachable();
         overlapHangingDials();
     }
@@ -336,7 +403,7 @@ final class Pool {
         if (hasRoute() || parked.isEmpty()) {
             return;
         }
-        for (Endpoint endpoint : endpoints.subList(0, core.config.addresses().size())) {
+        for (Endpoint endpoint : onePerAddress()) {
             if (endpoint.isHanging() && parked.keySet().stream().anyMatch(Call::isUrgent)) {
                 endpoint.overlap();
             }
@@ -372,7 +439,7 @@ final class Pool {
             }
         }
         boolean refused = refusal() != null;
-        if (refused || loop.running() - activeLostAt >= FAILOVER) {
+        if (refused || loop.running() >= failoverEnd()) {
             for (Map.Entry<Call<?>, Long> entry : new LinkedHashMap<>(parked).entrySet()) {
                 if (entry.getValue() <= failedAt) {
                     entry.getKey().onUnreachable(refused);
@@ -398,6 +465,15 @@ final class Pool {
         if (refusal != null && route.isEmpty()) {
             return HoldfastException.ofCode(call + ": " + refusal.getMessage(), refusal.code());
         }
+        return new NoActiveException(call + ": " + describeOutage(lastError));
+    }
+
+    /** Says why no call is served. {@code lastError} is as for {@link #noActive}. */
+    String describeOutage(String lastError) {
+        return "no active node (" + (clusterCheck.isRefused() ? clusterCheck.conflict() : describeAddresses(lastError)) + ")";
+    }
+
+    private String describeAddresses(String lastError) {
         Set<String> details = new LinkedHashSet<>(List.of(lastError));
         Set<Address> explained = new LinkedHashSet<>();
         for (Connection c : connections) {
@@ -416,7 +492,7 @@ final class Pool {
         }
         details.add(extraFailure);
         details.remove("");
-        return new NoActiveException(call + ": no active node (" + String.join("; ", details) + ")");
+        return String.join("; ", details);
     }
 
     static String describe(Exception cause) {

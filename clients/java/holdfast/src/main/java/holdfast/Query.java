@@ -41,6 +41,11 @@ final class Query extends Call<Query.State> {
     }
 
     @Override
+    boolean isPatient() {
+        return follows;
+    }
+
+    @Override
     boolean endsAtPrepareClose() {
         return follows;
     }

@@ -20,6 +20,11 @@ final class Ready extends Call<Boolean> {
     }
 
     @Override
+    boolean hasCallersLimit() {
+        return true;
+    }
+
+    @Override
     void sendTo(Connection connection) {
         succeed(true);
     }

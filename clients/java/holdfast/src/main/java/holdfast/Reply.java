@@ -209,9 +209,9 @@ final class Reply {
         int hash = http.lastIndexOf(" #");
         String instance = hash < 0 ? "" : http.substring(hash + 2);
         if (in.remaining() < 8) { // decoded all the same, so that the node is refused with a reason
-            return new Welcome(active, name, defaultLease, instance, 0, 0, "");
+            return new Welcome(active, name, defaultLease, instance, 0, 0, "", "");
         }
-        return new Welcome(active, name, defaultLease, instance, in.getInt(), millis(in), optionalText(in));
+        return new Welcome(active, name, defaultLease, instance, in.getInt(), millis(in), optionalText(in), optionalText(in));
     }
 
     private void readHolders(ByteBuffer in) {

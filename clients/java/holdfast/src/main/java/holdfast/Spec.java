@@ -24,6 +24,7 @@ final class Spec {
     boolean resize;
     boolean bound;
     boolean patient;
+    boolean reachedNode; // with an earlier key of the same call
     boolean delaysClose;
     boolean leads;
     String resource = ""; // the pattern; empty if the key is no pool
@@ -47,6 +48,7 @@ final class Spec {
         copy.resize = resize;
         copy.bound = bound;
         copy.patient = patient;
+        copy.reachedNode = reachedNode;
         copy.delaysClose = delaysClose;
         copy.leads = leads;
         copy.resource = resource;

@@ -9,10 +9,13 @@ import holdfast.testing.Relay;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** When dropped connections make an acquire give up. */
 class DropTest extends ServerTestBase {
-    private static final LockOptions LIMITED = DEFAULTS.maxWait(ofMillis(600_000)); // no drops end an unlimited wait
+    private static final LockOptions LIMITED = DEFAULTS.maxWait(ofMillis(600_000));
+    private static final LockOptions TRY = DEFAULTS.maxWait(ofMillis(0)); // no drops end a wait
 
     private final AtomicInteger connects = new AtomicInteger();
 
@@ -28,7 +31,7 @@ class DropTest extends ServerTestBase {
     void firstAcquireOfAClientSurvivesTheEndOfBothConnections() throws Exception {
         try (Relay relay = new Relay(server)) {
             relay.drop(key, 2);
-            try (Holdfast relayed = connect(relay); Grant grant = relayed.acquire(key, LIMITED)) {
+            try (Holdfast relayed = connect(relay); Grant grant = relayed.acquire(key, TRY)) {
                 assertTrue(grant.isHeld());
             }
         }
@@ -39,7 +42,7 @@ class DropTest extends ServerTestBase {
         try (Relay relay = new Relay(server); Holdfast relayed = connect(relay)) {
             await("both connections", () -> connects.get() == 2);
             relay.drop(key, 3);
-            try (Grant grant = relayed.acquire(key, LIMITED)) {
+            try (Grant grant = relayed.acquire(key, TRY)) {
                 assertTrue(grant.isHeld());
             }
         }
@@ -66,21 +69,22 @@ class DropTest extends ServerTestBase {
         }
     }
 
-    @Test
-    void unlimitedWaitOutlastsACrashLoop() throws Exception {
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void waitOutlastsACrashLoop(boolean limited) throws Exception {
         try (Relay relay = new Relay(server); Holdfast relayed = connect(relay)) {
             relay.drop(key, 10);
-            try (Grant grant = relayed.acquire(key, DEFAULTS)) {
+            try (Grant grant = relayed.acquire(key, limited ? LIMITED : DEFAULTS)) {
                 assertTrue(grant.isHeld());
             }
         }
     }
 
     @Test
-    void limitedWaitGivesUpInACrashLoop() throws Exception {
+    void tryGivesUpInACrashLoop() throws Exception {
         try (Relay relay = new Relay(server); Holdfast relayed = connect(relay)) {
             relay.drop(key, 20); // it must give up long before these are used up
-            assertThrows(NoActiveException.class, () -> relayed.acquire(key, LIMITED));
+            assertThrows(NoActiveException.class, () -> relayed.acquire(key, TRY));
             relay.drop(key, 0);
         }
     }

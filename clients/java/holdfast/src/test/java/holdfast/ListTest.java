@@ -15,7 +15,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** A client with several addresses uses a node without peers only if all of them lead to it. */
+/** A client with several addresses uses a node without peers only if all of them lead to it, and never two clusters. */
 class ListTest extends ServerTestBase {
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
@@ -42,6 +42,31 @@ class ListTest extends ServerTestBase {
                 await("the first welcome", () -> alone.hellos.get() > 0);
                 member.withheld.take().call();
                 assertEquals(member.token, grant.get().token());
+            }
+        }
+    }
+
+    @Test
+    void secondClusterStopsAcquiresAndIsNamed() throws Exception {
+        try (Logs logs = new Logs(); ScriptedNode n1 = node("n1", "x"); ScriptedNode n2 = node("n2", "y")) {
+            n2.withholdsWelcomes = true;
+            try (Holdfast listed = builderOf(n1, n2).reconnect(Duration.ofMillis(100)).build()) {
+                listed.acquire("first");
+                n2.withholdsWelcomes = false;
+                n2.cut();
+                await("the refusal", () -> listed.status().active().isEmpty());
+                String reason = "127.0.0.1:" + n2.port() + ": node \"n2\" there and node \"n1\" at 127.0.0.1:" + n1.port()
+                        + " belong to two clusters (IDs \"y\" and \"x\"): list the addresses of one cluster only";
+                String message = assertThrows(NoActiveException.class, () -> listed.acquire("key")).getMessage();
+                assertEquals("acquire \"key\": no active node (" + reason + ")", message);
+
+                Future<Boolean> locked = inThread(() -> {
+                    listed.lock("patient").lock();
+                    return true;
+                });
+                await("the warning", () -> logs.text().contains(reason + "); still waiting"));
+                n2.cluster = "x";
+                assertTrue(locked.get());
             }
         }
     }
@@ -121,7 +146,10 @@ class ListTest extends ServerTestBase {
     }
 
     private static Holdfast clientOf(ScriptedNode... nodes) {
-        return Holdfast.builder().addresses(Arrays.stream(nodes).map(node -> "127.0.0.1:" + node.port()).toList())
-                .reconnect(Duration.ofDays(1)).build();
+        return builderOf(nodes).reconnect(Duration.ofDays(1)).build();
+    }
+
+    private static HoldfastBuilder builderOf(ScriptedNode... nodes) {
+        return Holdfast.builder().addresses(Arrays.stream(nodes).map(node -> "127.0.0.1:" + node.port()).toList());
     }
 }

@@ -1,5 +1,6 @@
 package holdfast;
 
+import static holdfast.ServerTestBase.skipTime;
 import static holdfast.testing.Cluster.await;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -32,6 +33,10 @@ import org.junit.jupiter.params.provider.CsvSource;
 class LookupTest {
     private static final String N1 = "127.0.0.1";
     private static final String N2 = "127.0.0.2";
+    private static final long FAILURE_CACHE = 10 * Time.SECOND;
+    private static final Dialer.Resolver UNKNOWN = host -> {
+        throw new UnknownHostException(host);
+    };
     @TempDir
     private static Path files;
 
@@ -70,10 +75,26 @@ class LookupTest {
     }
 
     @Test
-    void failedLookupDoesNotLeadToTheLastAddress() throws Exception {
-        reconnectWith(2, host -> {
-            throw new UnknownHostException(host);
-        });
+    void failedLookupLeadsToTheLastAddressInEachOutage() throws Exception {
+        Core core = reconnectWith(2, UNKNOWN);
+        await("new connections", () -> n1.hellos.get() == 4 && isConnected());
+        skipTime(core, FAILURE_CACHE);
+        n1.cut();
+        await("new connections after the next outage", () -> n1.hellos.get() >= 6);
+    }
+
+    @Test
+    void failedLookupDoesNotLeadToTheLastAddressOnceTheJvmHasAskedAgain() throws Exception {
+        client = builder.build();
+        Core core = client.acquire("first").hold.core;
+        await("the connections", () -> n1.hellos.get() == 2);
+        core.pool.dialer.resolver = UNKNOWN;
+        n1.withholdsWelcomes = true;
+        n1.cut();
+        await("dials of the last address", () -> n1.withheld.size() == 2);
+        skipTime(core, FAILURE_CACHE);
+        n1.withholdsWelcomes = false;
+        n1.cut();
         await("the error", () -> client.status().connections().stream().allMatch(each -> each.error().equals("unknown host")));
         String message = assertThrows(NoActiveException.class, () -> client.awaitReady(Duration.ofMillis(100))).getMessage();
         assertTrue(message.contains("unknown host"), message);
@@ -122,11 +143,16 @@ class LookupTest {
     }
 
     /** Waits for that many connections to n1, replaces DNS, and ends them. */
-    private void reconnectWith(int connections, Dialer.Resolver resolver) throws Exception {
+    private Core reconnectWith(int connections, Dialer.Resolver resolver) throws Exception {
         client = builder.build();
         Core core = client.acquire("first").hold.core;
         await("the connections", () -> n1.hellos.get() >= connections);
         core.pool.dialer.resolver = resolver;
         n1.cut();
+        return core;
+    }
+
+    private boolean isConnected() {
+        return client.status().connections().stream().allMatch(each -> each.state() == ConnectionStatus.State.CONNECTED);
     }
 }

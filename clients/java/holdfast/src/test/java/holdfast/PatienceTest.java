@@ -3,6 +3,7 @@ package holdfast;
 import static holdfast.testing.Cluster.await;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -12,14 +13,17 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
-/** A wait without a limit outlasts an outage once it has reached a node, and the log tells of that outage. */
+/** A wait outlasts an outage once it has reached a node, unless its limit comes first, and the log tells of that outage. */
 class PatienceTest extends ServerTestBase {
     private static final String WARNING = "; still waiting";
 
     @Test
-    void onlyUnlimitedWaitsThatHaveReachedANodeOutlastAnOutage() throws Exception {
+    void onlyWaitsThatHaveReachedANodeOutlastAnOutage() throws Exception {
         try (Logs logs = new Logs(); Relay relay = new Relay(server); Holdfast relayed = server.builder().addresses(relay.address()).build()) {
             Core core = relayed.acquire(key + "/first").hold.core;
             Grant held = other.acquire(key);
@@ -31,15 +35,42 @@ class PatienceTest extends ServerTestBase {
             await("the outage", () -> relayed.status().active().isEmpty());
             skip(core, Pool.FAILOVER);
             assertThrows(NoActiveException.class, () -> relayed.acquire(key)); // it is never sent
-            assertFails(NoActiveException.class, limited);
             assertTrue(cancelled.cancel(false));
             await("the warning", () -> warnings(logs, core) > 0);
             assertFalse(block.isDone());
+            assertFalse(limited.isDone());
             relay.up();
             held.close();
+            limited.get().close();
             assertTrue(block.get() > held.token());
             assertEquals(1, warnings(logs, core), logs.text());
             assertTrue(logs.text().contains("no active node (" + relay.address() + ": "), logs.text());
+        }
+    }
+
+    @Test
+    void limitThatPassesInAnOutageIsNeverReportedAsBusy() throws Exception {
+        Duration limit = Duration.ofSeconds(3);
+        LockOptions limited = DEFAULTS.maxWait(limit);
+        try (Logs _ = new Logs(); ScriptedNode node = TryTestBase.forgetfulNode(); Holdfast waiting = TryTestBase.clientOf(node)) {
+            waiting.awaitReady(Duration.ofMinutes(1));
+            node.withholds = true;
+            Future<?> block = inThread(() -> waiting.callWithLock("block", limited, Grant::token));
+            Future<?> group = inThread(() -> waiting.acquireAll(List.of("a", "b"), limited));
+            Future<Holdfast.Result<Void>> tried = inThread(() -> waiting.tryWithLock("tried", limited, TryTestBase.MUST_NOT_RUN));
+            Future<?> optional = inThread(() -> waiting.tryAcquire("optional", limited));
+            Future<?> lock = inThread(() -> waiting.lock("lock").tryLock(limit.toSeconds(), TimeUnit.SECONDS));
+            await("the requests", () -> node.withheld.size() == 5);
+            node.redirect = "";
+            node.cut();
+            for (Future<?> call : List.of(block, group)) {
+                NotAcquiredException error = assertFails(NotAcquiredException.class, call);
+                assertInstanceOf(NoActiveException.class, error.getCause());
+                assertTrue(error.getMessage().contains("not granted in time: no active node (127.0.0.1:" + node.port()), error.getMessage());
+            }
+            TryTestBase.assertOutcome("unavailable", NotAcquiredException.class, tried.get());
+            assertFails(NoActiveException.class, optional);
+            assertFails(NoActiveException.class, lock);
         }
     }
 
@@ -90,12 +121,14 @@ class PatienceTest extends ServerTestBase {
         }
     }
 
-    @Test
-    void groupThatHasAKeyWaitsForTheNextInSpiteOfRefusals() throws Exception {
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void groupThatHasAKeyWaitsForTheNextInSpiteOfRefusals(boolean limited) throws Exception {
         try (Logs logs = new Logs(); Relay relay = new Relay(server); Holdfast relayed = server.builder().addresses(relay.address()).build()) {
             Core core = relayed.acquire(key).hold.core;
             relay.refuse(key + "/b", Reply.UNAVAILABLE, Integer.MAX_VALUE);
-            Future<Grants> group = inThread(() -> relayed.acquireAll(List.of(key + "/a", key + "/b")));
+            LockOptions options = limited ? DEFAULTS.maxWait(Duration.ofHours(1)) : DEFAULTS;
+            Future<Grants> group = inThread(() -> relayed.acquireAll(List.of(key + "/a", key + "/b"), options));
             await("the refusal", () -> relayed.status().active().isEmpty());
             skip(core, Call.OUTAGE_LIMIT);
             await("the warning", () -> group.isDone() || warnings(logs, core) > 0);

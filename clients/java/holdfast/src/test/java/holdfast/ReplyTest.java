@@ -105,7 +105,7 @@ class ReplyTest {
         if (welcome != null) {
             fields.putAll(Map.of("node", welcome.node(), "default_lease_ms", welcome.defaultLease() / Time.MILLI,
                     "features", Integer.toUnsignedLong(welcome.features()), "grace_ms", welcome.grace() / Time.MILLI,
-                    "cluster", welcome.cluster()));
+                    "cluster", welcome.cluster(), "peers", welcome.peers()));
         }
         Holders holders = reply.holders;
         if (holders != null) {

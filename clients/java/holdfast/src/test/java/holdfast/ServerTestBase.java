@@ -93,6 +93,17 @@ abstract class ServerTestBase {
         CompletableFuture.runAsync(() -> { }, core.workers.log).join();
     }
 
+    /** Advances the clock of the timeouts, and waits until the loop has acted on that. */
+    static void skipTime(Core core, long time) {
+        CompletableFuture<Boolean> done = new CompletableFuture<>();
+        core.loop.execute(() -> {
+            core.loop.paused -= time;
+            core.pool.poll();
+            core.loop.after(0, () -> done.complete(true));
+        });
+        done.join();
+    }
+
     /** Returns a number from the active node's description of a key. */
     static long count(Cluster cluster, String key, String field) {
         String state = cluster.get("/v1/lock?key=" + key);

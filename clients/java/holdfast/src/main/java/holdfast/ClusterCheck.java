@@ -1,0 +1,123 @@
+package holdfast;
+
+import static holdfast.Time.FOREVER;
+import static holdfast.Time.MILLI;
+
+import java.net.ProtocolException;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Refuses a list of addresses that leads to two clusters, because each would grant a key. The cluster that responds first keeps its
+ * connections, so that its locks are still extended and released. The refusal ends when either cluster is gone.
+ */
+final class ClusterCheck {
+    /** How long a new client waits for the other listed addresses, beyond the time that its first connection took. */
+    private static final long START_WAIT = 250 * MILLI;
+
+    /** Why a connection to a second cluster is closed. */
+    static final class Refusal extends ProtocolException {
+        private static final long serialVersionUID = 1;
+
+        Refusal(String reason) {
+            super(reason);
+        }
+    }
+
+    private final Core core;
+    private final List<Endpoint> endpoints;
+    private long startBy = FOREVER;
+    private boolean started;
+    private String conflict = "";
+
+    ClusterCheck(Core core, List<Endpoint> endpoints) {
+        this.core = core;
+        this.endpoints = endpoints;
+        started = core.config.addresses().size() == 1;
+    }
+
+    /** Whether calls may use the connections. Until then, the client waits for the first responses of the listed addresses. */
+    boolean hasStarted() {
+        return started;
+    }
+
+    boolean isRefused() {
+        return !conflict.isEmpty();
+    }
+
+    /** Why the list is refused, or empty. */
+    String conflict() {
+        return conflict;
+    }
+
+    /** Returns null if the connection, which has its welcome, may be used. */
+    @Nullable Refusal onWelcome(Connection connection) {
+        boolean listed = endpoints.stream().anyMatch(endpoint -> endpoint.owns(connection));
+        String reason = listed ? findConflict(connection.address, connection.welcome) : null;
+        return reason == null ? null : new Refusal(reason);
+    }
+
+    /** The client's first connection is open. {@code onTime} runs when the wait for the other addresses is over. */
+    void onFirstOpen(long connectTime, Runnable onTime) {
+        if (!started) {
+            startBy = core.loop.running() + START_WAIT + connectTime;
+            core.loop.after(START_WAIT + connectTime, onTime);
+        }
+    }
+
+    /** Judges the list by the present connections. */
+    void update() {
+        conflict = describeConflict();
+        if (!started && startBy != FOREVER && !isRefused()) {
+            started = core.loop.running() >= startBy || endpoints.stream().allMatch(this::isAccountedFor);
+        }
+    }
+
+    /** Dials the addresses of the second cluster, which may be gone by now. */
+    void redial() {
+        for (Endpoint endpoint : endpoints) {
+            if (endpoint.refused != null) {
+                endpoint.dialSoon();
+            }
+        }
+    }
+
+    /** Whether the latest dial of that listed address was refused. */
+    boolean hasRefused(Address address) {
+        return endpoints.stream().anyMatch(endpoint -> endpoint.refused != null && endpoint.address.equals(address));
+    }
+
+    private boolean isAccountedFor(Endpoint endpoint) {
+        return !endpoint.isInFirstDial() || core.pool.discovery.isMember(endpoint.address);
+    }
+
+    private String describeConflict() {
+        for (Endpoint endpoint : endpoints) {
+            String reason = endpoint.refused == null ? null : findConflict(endpoint.address, endpoint.refused);
+            if (reason != null) {
+                return endpoint.address + ": " + reason;
+            }
+        }
+        return "";
+    }
+
+    /** Compares the node at {@code address} with those that are connected at the other listed addresses. */
+    private @Nullable String findConflict(Address address, Welcome welcome) {
+        for (Endpoint endpoint : endpoints) {
+            Connection other = endpoint.connection;
+            if (other != null && other.isOpen() && !other.address.equals(address) && isSeparate(welcome, other)) {
+                return "node \"" + welcome.node() + "\" there and node \"" + other.welcome.node() + "\" at " + other.address
+                        + " belong to two clusters (IDs \"" + welcome.cluster() + "\" and \"" + other.cluster
+                        + "\"): list the addresses of one cluster only";
+            }
+        }
+        return null;
+    }
+
+    /** Different IDs are not enough, because they can differ within a priority cluster. */
+    private static boolean isSeparate(Welcome welcome, Connection other) {
+        boolean idsDiffer = !welcome.cluster().isEmpty() && !other.cluster.isEmpty() && !welcome.cluster().equals(other.cluster);
+        boolean sameProcess = !welcome.instance().isEmpty() && welcome.instance().equals(other.welcome.instance());
+        return idsDiffer && !sameProcess && !welcome.hasPeer(other.welcome) && !other.welcome.hasPeer(welcome);
+    }
+}
