@@ -99,7 +99,7 @@ final class Acquire extends Call<Grant> {
     @Override
     long outageLimit() {
         long dialAndReply = core.pool.dialAllowance() + WAIT_SLACK;
-        return Math.max(Math.clamp(remainingWait(), Pool.FAILOVER, OUTAGE_LIMIT), dialAndReply);
+        return Math.max(Math.clamp(remainingWait(), FailoverClock.FAILOVER, OUTAGE_LIMIT), dialAndReply);
     }
 
     @Override
@@ -108,7 +108,7 @@ final class Acquire extends Call<Grant> {
             return giveUpAt();
         }
         long ownTime = Math.max(core.pool.dialAllowance(), Math.min(spec.maxWait, OUTAGE_LIMIT));
-        return Math.min(Math.max(core.pool.failoverEnd(), searchStart + ownTime), giveUpAt());
+        return Math.min(Math.max(core.pool.failover.end(), searchStart + ownTime), giveUpAt());
     }
 
     @Override

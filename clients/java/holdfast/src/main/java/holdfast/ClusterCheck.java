@@ -50,11 +50,10 @@ final class ClusterCheck {
         return conflict;
     }
 
-    /** Returns null if the connection, which has its welcome, may be used. */
-    @Nullable Refusal onWelcome(Connection connection) {
+    /** Returns why the connection, which has its welcome, must be closed, or null. */
+    @Nullable String findConflict(Connection connection) {
         boolean listed = endpoints.stream().anyMatch(endpoint -> endpoint.owns(connection));
-        String reason = listed ? findConflict(connection.address, connection.welcome) : null;
-        return reason == null ? null : new Refusal(reason);
+        return listed ? findConflict(connection.address, connection.welcome, connection.cluster) : null;
     }
 
     /** The client's first connection is open. {@code onTime} runs when the wait for the other addresses is over. */
@@ -93,7 +92,8 @@ final class ClusterCheck {
 
     private String describeConflict() {
         for (Endpoint endpoint : endpoints) {
-            String reason = endpoint.refused == null ? null : findConflict(endpoint.address, endpoint.refused);
+            Welcome refused = endpoint.refused;
+            String reason = refused == null ? null : findConflict(endpoint.address, refused, refused.cluster());
             if (reason != null) {
                 return endpoint.address + ": " + reason;
             }
@@ -102,12 +102,12 @@ final class ClusterCheck {
     }
 
     /** Compares the node at {@code address} with those that are connected at the other listed addresses. */
-    private @Nullable String findConflict(Address address, Welcome welcome) {
+    private @Nullable String findConflict(Address address, Welcome welcome, String cluster) {
         for (Endpoint endpoint : endpoints) {
             Connection other = endpoint.connection;
-            if (other != null && other.isOpen() && !other.address.equals(address) && isSeparate(welcome, other)) {
+            if (other != null && other.isOpen() && !other.address.equals(address) && isSeparate(welcome, cluster, other)) {
                 return "node \"" + welcome.node() + "\" there and node \"" + other.welcome.node() + "\" at " + other.address
-                        + " belong to two clusters (IDs \"" + welcome.cluster() + "\" and \"" + other.cluster
+                        + " belong to two clusters (IDs \"" + cluster + "\" and \"" + other.cluster
                         + "\"): list the addresses of one cluster only";
             }
         }
@@ -115,8 +115,8 @@ final class ClusterCheck {
     }
 
     /** Different IDs are not enough, because they can differ within a priority cluster. */
-    private static boolean isSeparate(Welcome welcome, Connection other) {
-        boolean idsDiffer = !welcome.cluster().isEmpty() && !other.cluster.isEmpty() && !welcome.cluster().equals(other.cluster);
+    private static boolean isSeparate(Welcome welcome, String cluster, Connection other) {
+        boolean idsDiffer = !cluster.isEmpty() && !other.cluster.isEmpty() && !cluster.equals(other.cluster);
         boolean sameProcess = !welcome.instance().isEmpty() && welcome.instance().equals(other.welcome.instance());
         return idsDiffer && !sameProcess && !welcome.hasPeer(other.welcome) && !other.welcome.hasPeer(welcome);
     }

@@ -23,9 +23,6 @@ final class Pool {
     /** The shortest time between two dials of one address. */
     static final long REDIAL = 250 * MILLI;
 
-    /** How long a failover may take before a call fails because no node can be reached. */
-    static final long FAILOVER = 5500 * MILLI;
-
     private static final long FRESH_DIAL = 500 * MILLI; // see dialAllowance
     private static final int MAX_EXTRAS = 24;
     private static final long IDLE_EXTRA = 10 * SECOND;
@@ -42,6 +39,7 @@ final class Pool {
     final Dialer dialer;
     final ListCheck listCheck;
     final ClusterCheck clusterCheck;
+    final FailoverClock failover;
     final OutageLog outageLog;
     final StatusSnapshot status = new StatusSnapshot();
 
@@ -52,7 +50,6 @@ final class Pool {
     private List<Connection> route = List.of(); // those of serving that get new requests
     private int turn;
     private String activeNode = "";
-    private long activeLostAt = -FOREVER; // the first connection counts as a loss, because a failover may be in progress then
     private long connectTime = -1; // that the last connection took, with its lookup
     private String unavailableNode = "";
     private long unavailableUntil;
@@ -74,6 +71,7 @@ final class Pool {
         }
         listCheck = new ListCheck(addresses, endpoints);
         clusterCheck = new ClusterCheck(core, endpoints);
+        failover = new FailoverClock(loop);
         outageLog = new OutageLog(core);
         status.update(this, "");
     }
@@ -89,11 +87,6 @@ final class Pool {
 
     boolean hasRoute() {
         return !route.isEmpty();
-    }
-
-    /** When a failover should be over, counted from the last loss of the active node. */
-    long failoverEnd() {
-        return activeLostAt + FAILOVER;
     }
 
     /** How long a call waits for a fresh dial in an outage that has outlasted a failover. */
@@ -206,6 +199,9 @@ final class Pool {
         recordConnectTime(loop.running() - connection.dialled);
         Endpoint endpoint = endpointOf(connection);
         boolean active = connection.welcome.active();
+        if (!active && route.isEmpty()) {
+            failover.onNamed(connection.welcome.activeNode());
+        }
         if (endpoint != null) {
             endpoint.onOpen(connection);
         } else if (isRedundant(connection, active)) {
@@ -225,14 +221,19 @@ final class Pool {
 
     private void recordConnectTime(long time) {
         if (connectTime < 0) {
-            activeLostAt = loop.running();
+            failover.restart(); // one may be in progress
             clusterCheck.onFirstOpen(time, this::reroute);
         }
         connectTime = time;
     }
 
     /** The push can account for a listed address, and can change its connection's cluster ID. */
-    void onMembers(Reply push) {
+    void onMembers(Connection from, Reply push) {
+        String conflict = clusterCheck.findConflict(from);
+        if (conflict != null) {
+            from.close(new IOException(conflict)); // its next welcome decides
+            return;
+        }
         discovery.onMembers(push);
         reroute();
     }
@@ -251,6 +252,7 @@ final class Pool {
     void onActive(Request request) {
         serving.add(request.connection());
         discovery.onActive();
+        failover.onConfirmed();
         probeOthersTo(request.connection().welcome);
         if (proof == null || loop.running() - proofAt >= WAKE_UP) {
             closeReplaced();
@@ -280,6 +282,12 @@ final class Pool {
     }
 
     void onMoved(Connection from, Reply redirect) {
+        if (redirect.status == Reply.PUSH) {
+            failover.restart();
+            failover.onNamed(redirect.node);
+        } else {
+            failover.onRedirect(redirect.node);
+        }
         if (serving.removeIf(c -> c.welcome.node().equals(from.welcome.node()))) {
             reroute();
         }
@@ -291,6 +299,7 @@ final class Pool {
         serving.remove(connection);
         Endpoint endpoint = endpointOf(connection);
         if (cause != null && wasOpen) {
+            failover.onDisconnected(connection.welcome.node());
             core.events.warn("lost the connection to " + connection.address + ": " + describe(cause));
             core.events.observe(Event.Kind.DISCONNECTED, connection.address, loop.now() - connection.opened, describe(cause));
         }
@@ -334,7 +343,7 @@ final class Pool {
             activeNode = best.getFirst().welcome.node();
             extraFailure = "";
         } else if (!route.isEmpty()) {
-            activeLostAt = loop.running();
+            failover.restart();
         }
         route = best;
         boolean wasRefused = clusterCheck.isRefused();
@@ -439,7 +448,7 @@ final class Pool {
             }
         }
         boolean refused = refusal() != null;
-        if (refused || loop.running() >= failoverEnd()) {
+        if (refused || loop.running() >= failover.end()) {
             for (Map.Entry<Call<?>, Long> entry : new LinkedHashMap<>(parked).entrySet()) {
                 if (entry.getValue() <= failedAt) {
                     entry.getKey().onUnreachable(refused);
@@ -514,7 +523,7 @@ final class Pool {
             connection.close(null);
         }
         connections.clear();
-        activeLostAt = loop.running();
+        failover.restart();
         for (Endpoint endpoint : endpoints) {
             endpoint.reset(cause);
         }

@@ -204,14 +204,14 @@ final class Reply {
         long defaultLease = millis(in);
         millis(in); // the longest lease
         text(in); // software
-        text(in); // the active node's name
+        String activeNode = text(in);
         String http = optionalText(in);
         int hash = http.lastIndexOf(" #");
         String instance = hash < 0 ? "" : http.substring(hash + 2);
         if (in.remaining() < 8) { // decoded all the same, so that the node is refused with a reason
-            return new Welcome(active, name, defaultLease, instance, 0, 0, "", "");
+            return new Welcome(active, name, activeNode, defaultLease, instance, 0, 0, "", "");
         }
-        return new Welcome(active, name, defaultLease, instance, in.getInt(), millis(in), optionalText(in), optionalText(in));
+        return new Welcome(active, name, activeNode, defaultLease, instance, in.getInt(), millis(in), optionalText(in), optionalText(in));
     }
 
     private void readHolders(ByteBuffer in) {

@@ -2,8 +2,9 @@ package holdfast;
 
 import java.util.Arrays;
 
-/** What a node states about itself in response to a hello. {@code cluster}, {@code instance} and {@code peers} are empty if unknown. */
-record Welcome(boolean active, String node, long defaultLease, String instance, int features, long grace, String cluster, String peers) {
+/** What a node states about itself in response to a hello. A text that it does not know is empty. */
+record Welcome(boolean active, String node, String activeNode, long defaultLease, String instance, int features, long grace, String cluster,
+        String peers) {
     /** The features OPTIONS, HOLDERS, WEIGHTS, OWNERS and POOLS, which every node since 0.4.0 has. */
     static final int BASELINE = 1 | 4 | 8 | 16 | 32;
     static final int LOSSLESS = 2;

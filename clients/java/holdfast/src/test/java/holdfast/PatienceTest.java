@@ -33,7 +33,7 @@ class PatienceTest extends ServerTestBase {
             awaitWaiters(3);
             relay.down();
             await("the outage", () -> relayed.status().active().isEmpty());
-            skip(core, Pool.FAILOVER);
+            skip(core, FailoverClock.FAILOVER);
             assertThrows(NoActiveException.class, () -> relayed.acquire(key)); // it is never sent
             assertTrue(cancelled.cancel(false));
             await("the warning", () -> warnings(logs, core) > 0);
