@@ -71,6 +71,22 @@ class ListTest extends ServerTestBase {
         }
     }
 
+    @Test
+    void secondClusterThatStatesItsIdLateIsRefused() throws Exception {
+        try (ScriptedNode n1 = node("n1", "x"); ScriptedNode n2 = node("n2", "")) {
+            n2.redirect = "";
+            try (Holdfast listed = builderOf(n1, n2).reconnect(Duration.ofMillis(100)).build()) {
+                listed.acquire("first");
+                await("the standby", () -> listed.status().connections().getLast().state() == ConnectionStatus.State.STANDBY);
+                n2.cluster = "y";
+                n2.report("");
+                await("the refusal", () -> listed.status().active().isEmpty());
+                String message = assertThrows(NoActiveException.class, () -> listed.acquire("key")).getMessage();
+                assertTrue(message.contains("belong to two clusters"), message);
+            }
+        }
+    }
+
     /** Scripted nodes of one name have one instance ID. */
     @Test
     void addressesOfOneNodeNeitherFailNorLogWhileOneIsSlow() throws Exception {
