@@ -251,7 +251,9 @@ func (c *Client) resetIfLongPending(t *retry, res *result, sent instant) {
 		fresh.until = t.until
 		fresh.neverGiveUp = t.neverGiveUp
 		fresh.searchTimeout = t.searchTimeout
-		fresh.isShort, fresh.takesLock, fresh.acquiring = t.isShort, t.takesLock, t.acquiring
+		fresh.isShort = t.isShort
+		fresh.takesLock = t.takesLock
+		fresh.acquiring = t.acquiring
 		*t = fresh
 	}
 }

@@ -79,7 +79,8 @@ func (c *conn) openSession(r *wire.Request, caller *auth.Caller) {
 	st, active := c.srv.cfg.Node.Status(), c.srv.activeNode()
 	hello := welcomeReply(&st, active, c.srv.cfg.Software, r.ID)
 	list := c.srv.cfg.Node.NodeList()
-	hello.HTTP, hello.Cluster, hello.Peers = []byte(c.srv.cfg.HTTP), []byte(list.Cluster), []byte(list.Peers)
+	hello.HTTP = []byte(c.srv.cfg.HTTP)
+	hello.Cluster, hello.Peers = []byte(list.Cluster), []byte(list.Peers)
 	if c.isTunnel { // clients expect the instance ID at the end
 		hello.HTTP = []byte(strings.Replace(c.srv.cfg.HTTP, " #", " "+wire.TunnelMark+" #", 1))
 	}

@@ -24,7 +24,7 @@ var twoClusterRules = []scenario{
 		b.mustSucceed(n[1].restart())
 		b.waitUntil("a connection to n2", promptTimeout, func() bool { return len(n[1].acceptTimes()) > 0 })
 		b.sleep(timingSlack)
-		b.expectError(b.startAcquire("jobs", withWait(0)), 7*time.Second, lines.ErrNoActive)
+		b.expectTryRefused()
 
 		extend := b.startExtend(lock, longLease)
 		r := b.expectRequest("an extension", promptTimeout, matchOpKey(wire.OpExtend, "held"))
@@ -53,7 +53,7 @@ var twoClusterRules = []scenario{
 			c.push(wire.Reply{Op: wire.OpNodes, Nodes: fmt.Appendf(nil, "n2=%s#%s", n[1].addr, otherInstance), Cluster: []byte(otherCluster)})
 		}
 		b.sleep(time.Second)
-		b.expectError(b.startAcquire("jobs", withWait(0)), 7*time.Second, lines.ErrNoActive)
+		b.expectTryRefused()
 	}},
 	{21, "cluster IDs may differ between peers that were never linked", "", func(b *testbed) {
 		b.expectUsedWithPeers("", "n1 n3")
@@ -83,6 +83,12 @@ func (b *testbed) startTwoClusters() []*node {
 	n[1].setIDs(otherInstance, otherCluster)
 	n[1].setPeers("n1#" + listedInstance)
 	return n
+}
+
+// expectTryRefused checks that a try fails without having been sent.
+func (b *testbed) expectTryRefused() {
+	b.expectError(b.startAcquire("jobs", withWait(0)), 7*time.Second, lines.ErrNoActive)
+	b.expectNoRequest("no acquire", settleDelay, matchOpKey(wire.OpAcquire, "jobs"))
 }
 
 // expectUsedWithPeers checks that a client takes a lock from two nodes that state different cluster IDs
