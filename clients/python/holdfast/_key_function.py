@@ -1,5 +1,6 @@
 """Computes a decorator's key from the arguments of each call."""
 
+import contextlib
 import functools
 import inspect
 from annotationlib import Format
@@ -11,6 +12,9 @@ from ._deferred import origin_of
 
 KeyFunction = Callable[..., str]
 KeyOfCall = Callable[[Sequence[object], Mapping[str, object]], str]
+
+# The code of the wrapper that a context manager, such as Django's atomic, puts around a plain function. It shifts no argument.
+_CONTEXT_WRAPPER_CODE = contextlib.ContextDecorator()(lambda: None).__code__
 
 
 def split_key(key: str | KeyFunction) -> tuple[str, KeyFunction | None]:
@@ -53,7 +57,7 @@ def guard_positions[T](key: KeyFunction, function: Callable[..., T]) -> Callable
     """Returns what calls the function so that it runs only with the arguments that the key was computed from.
 
     A wrapper may add or remove positional arguments, and its signature does not show that. So it gets the key's arguments by
-    name: they then reach those parameters, or the call raises TypeError."""
+    name: they then reach those parameters, or the call raises TypeError. A sole argument that cannot move stays positional."""
     wanted, takes_others = _names_of(key)
     signature, _ = _as_called(function, wanted)
     positions = _positions(signature)
@@ -62,9 +66,16 @@ def guard_positions[T](key: KeyFunction, function: Callable[..., T]) -> Callable
     receiver = [name for name in names[:1] if name in ("self", "cls")]  # wrappers expect it as args[0]
     used = {name: at for name, at in (positions | rest).items() if name in wanted or (takes_others and not wanted)}
     used = {name: at for name, at in used.items() if name not in receiver}
-    if used.items() <= _own_positions(function).items():
+    own = _own_signature(function)
+    if used.items() <= (_positions(own) | _rest(own)).items():
         return function
-    positional_only = sum(each.kind is Parameter.POSITIONAL_ONLY for each in signature.parameters.values())
+    takes_keywords = any(each.kind is Parameter.VAR_KEYWORD for each in own.parameters.values())
+    positional_only = sum(not takes_keywords or signature.parameters[name].kind is Parameter.POSITIONAL_ONLY for name in names)
+
+    def fits_exactly(count: int, kwargs: Mapping[str, object]) -> bool:
+        """Whether the function would refuse both one more positional argument and one fewer."""
+        is_full = not rest and count <= len(names) and all(name in kwargs for name in names[count:])
+        return is_full and signature.parameters[names[count - 1]].default is Parameter.empty
 
     def call(*args: object, **kwargs: object) -> T:
         uncertain = [at for name, at in used.items() if at < len(args) or name not in kwargs]
@@ -72,10 +83,11 @@ def guard_positions[T](key: KeyFunction, function: Callable[..., T]) -> Callable
             return function(*args, **kwargs)
         # A default is certain only if the last argument has not moved to its parameter.
         first = max(min(*uncertain, len(args) - 1), positional_only)
+        is_sole = len(args) == len(receiver) + 1
+        if (is_sole or first >= len(args)) and fits_exactly(len(args), kwargs):
+            return function(*args, **kwargs)
         if first < len(args) <= len(names):
             return function(*args[:first], **dict(zip(names[first:], args[first:])), **kwargs)
-        if len(args) == len(names) and not rest:  # there is no room for another argument
-            return function(*args, **kwargs)
         raise TypeError(
             "key: a decorator below the lock may shift this call's arguments, which cannot be passed by name;"
             " lock a plain function that calls the decorated one"
@@ -84,16 +96,29 @@ def guard_positions[T](key: KeyFunction, function: Callable[..., T]) -> Callable
     return call
 
 
-def _own_positions(function: Any) -> dict[str, int]:
-    """Returns the positions that a callable declares itself, whatever it wraps."""
+def _own_signature(function: Any) -> inspect.Signature:
+    """Returns what a callable declares itself, whatever it wraps. If that is unknown, it takes any arguments."""
+    unknown = _signature(lambda *_, **__: None)
+    if _is_proxy(function):
+        return unknown
+    if inspect.isfunction(function) and function.__code__ is _CONTEXT_WRAPPER_CODE:
+        return _own_signature(vars(function)["__wrapped__"])
     declared = getattr(function, "__signature__", None)
     if declared is not None and declared is getattr(getattr(function, "__wrapped__", None), "__signature__", None):
-        return {}  # merely copied
+        return unknown  # merely copied
     try:
-        signature = _signature(function, follow_wrapped=False)
+        return _signature(function, follow_wrapped=False)
     except ValueError:  # a built-in wrapper may have none
-        return {}
-    return _positions(signature) | _rest(signature)
+        return unknown
+
+
+def _is_proxy(function: object) -> bool:
+    """Whether a call goes to an object that passes for the function that it wraps, as a decorator made with wrapt does."""
+    if type(function) is not function.__class__:
+        return True
+    if isinstance(function, functools.partial):
+        return _is_proxy(function.func)
+    return inspect.ismethod(function) and _is_proxy(function.__func__)
 
 
 def _rest(signature: inspect.Signature) -> dict[str, int]:

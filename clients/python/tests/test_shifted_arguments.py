@@ -1,5 +1,6 @@
 """Above a decorator that adds or removes positional arguments, the key is right or the call raises."""
 
+import contextlib
 import functools
 import unittest
 from typing import Any
@@ -7,6 +8,23 @@ from typing import Any
 import holdfast
 from nodes import NodeTest
 from test_decorator import order_key, passing
+
+
+class InjectingProxy:
+    """Passes for the function that it wraps, as the decorators of the package wrapt do."""
+
+    def __init__(self, function: Any) -> None:
+        self.__wrapped__ = function
+
+    @property
+    def __class__(self) -> Any:
+        return self.__wrapped__.__class__
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.__wrapped__, name)
+
+    def __call__(self, *args: object, **kwargs: object) -> Any:
+        return self.__wrapped__("session", *args, **kwargs)
 
 
 class ShiftedArguments(NodeTest, unittest.IsolatedAsyncioTestCase):
@@ -75,6 +93,32 @@ class ShiftedArguments(NodeTest, unittest.IsolatedAsyncioTestCase):
             self.lock(passing(lambda session, order_id, quantity=1, /: None, "session"))(42, 1)
         self.assertEqual(self.lock(passing(lambda order_id, /: self.lock.key))(42), "orders/42")
         self.assertEqual(self.lock(lambda order_id, *items: self.lock.key)(42, "a", "b"), "orders/42")
+
+    def test_a_proxy(self) -> None:
+        proxy = InjectingProxy(lambda session, order_id, quantity=1: self.lock.key)
+        for function in proxy, functools.partial(proxy):
+            self.assertRaises(TypeError, self.lock(function), 42, 1)
+        self.assertEqual(self.lock(proxy)(order_id=42), "orders/42")
+
+    def test_a_context_manager_as_the_decorator(self) -> None:
+        atomic = contextlib.contextmanager(lambda: (yield))()
+        self.assertEqual(self.lock(atomic(lambda order_id, *items: self.lock.key))(42, "a", "b"), "orders/42")
+        self.assertRaises(TypeError, self.lock(atomic(passing(lambda session, order_id, quantity=1: None, "session"))), 42, 1)
+
+    def test_a_sole_argument_stays_positional(self) -> None:
+        self.assertEqual(self.lock(functools.singledispatch(lambda order_id: self.lock.key))(42), "orders/42")
+        ship = self.lock(functools.singledispatch(lambda order_id, quantity: self.lock.key))
+        self.assertEqual(ship(42, quantity=1), "orders/42")
+        lock = self.threads.lock(lambda user, **_: f"users/{user}")
+        self.assertRaises(TypeError, lock(passing(lambda user, order_id=None: None, "user")), 42)
+
+    def test_a_wrapper_without_keywords(self) -> None:
+        def without_keywords(function: Any, removed: int) -> Any:
+            return self.lock(functools.wraps(function)(lambda *args: function(*args[removed:])))
+
+        self.assertEqual(without_keywords(lambda order_id, quantity: self.lock.key, 0)(42, 1), "orders/42")
+        for ship in lambda order_id, quantity=1: None, lambda order_id, quantity=1, /: None:
+            self.assertRaises(TypeError, without_keywords(ship, 1), "tenant", 42)
 
     def test_a_cache_below_the_lock(self) -> None:
         self.assertEqual(self.lock(functools.cache(lambda order_id: self.lock.key))(42), "orders/42")
