@@ -2,7 +2,7 @@
 // all other names. So the clients of a process share the pending lookup of a name.
 
 import dns from "node:dns";
-import { after, afterRunning } from "./clock.js";
+import { after, afterRunning, now } from "./clock.js";
 
 /** @typedef {{ address: string, family: number }[]} Found */
 /** @typedef {{ all?: boolean, family?: number }} Options */
@@ -14,6 +14,9 @@ const LOOKUP_TIMEOUT_MS = 30_000;
 
 /** How long a dial waits for a lookup before it uses the name's last answer. */
 const LATE_MS = 250;
+
+/** How long a late answer that differs from the last needs no further lookup. That one may differ again, and so on without end. */
+const CURRENT_MS = 1000;
 
 /** @type {Map<string, Promise<Found>>} */
 const pending = new Map();
@@ -76,39 +79,54 @@ export function withTimeout(lookup) {
 export class LastAnswers {
   /** @type {Map<string, Found>} */
   #answers = new Map();
+  /** @type {WeakMap<Found, number>} when each late answer came */
+  #lateAt = new WeakMap();
 
   /**
    * Like sharedLookup, but it gives the last answer if the lookup is late.
    *
-   * @param {() => void} onOutdated the late lookup has returned an address that the given answer lacked
+   * @param {(gone: string[]) => void} onOutdated the late lookup has returned another answer, which lacks these addresses
    * @returns {Lookup}
    */
   lookup(onOutdated) {
-    return (host, options, done) => {
-      const last = this.#answers.get(host);
-      const fresh = resolveShared(host, options);
-      fresh.then((found) => this.#answers.set(host, found), () => this.#answers.delete(host));
-      deliver(last ? freshOrLast(fresh, last, onOutdated) : fresh, options, done);
+    return (host, options, done) => deliver(this.#resolve(host, options, onOutdated), options, done);
+  }
+
+  /**
+   * @param {string} host
+   * @param {Options} options
+   * @param {(gone: string[]) => void} onOutdated
+   * @returns {Promise<Found>}
+   */
+  #resolve(host, options, onOutdated) {
+    const last = this.#answers.get(host);
+    if (last && now() - (this.#lateAt.get(last) ?? -Infinity) < CURRENT_MS) return Promise.resolve(last);
+    const fresh = resolveShared(host, options);
+    fresh.then((found) => this.#answers.set(host, found), () => this.#answers.delete(host));
+    if (!last) return fresh;
+    /** @param {Found} found */
+    const compare = (found) => {
+      const gone = missingFrom(found, last);
+      if (gone.length === 0 && missingFrom(last, found).length === 0) return;
+      this.#lateAt.set(found, now());
+      onOutdated(gone);
     };
+    return new Promise((resolve, reject) => {
+      const cancel = after(LATE_MS, () => {
+        resolve(last);
+        fresh.then(compare, () => {});
+      });
+      fresh.then(resolve, reject).finally(cancel);
+    });
   }
 }
 
 /**
- * @param {Promise<Found>} fresh
- * @param {Found} last
- * @param {() => void} onOutdated
- * @returns {Promise<Found>}
+ * Returns the addresses of `other` that `answer` lacks.
+ *
+ * @param {Found} answer
+ * @param {Found} other
  */
-function freshOrLast(fresh, last, onOutdated) {
-  /** @param {Found} found */
-  const compare = (found) => {
-    if (found.some(({ address }) => last.every((known) => known.address !== address))) onOutdated();
-  };
-  return new Promise((resolve, reject) => {
-    const cancel = after(LATE_MS, () => {
-      resolve(last);
-      fresh.then(compare, () => {});
-    });
-    fresh.then(resolve, reject).finally(cancel);
-  });
+function missingFrom(answer, other) {
+  return other.map(({ address }) => address).filter((address) => answer.every((each) => each.address !== address));
 }

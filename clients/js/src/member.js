@@ -180,14 +180,29 @@ export class Member {
   async #dialOnce(attempt) {
     const { isIdle, slowLinks, lastAnswers } = this.#roster;
     const began = runningTime();
+    /** @type {string[]} the addresses of the name's last answer that a late lookup has not returned */
+    let gone = [];
+    let leaveIfGone = () => {};
+    const onOutdated = (/** @type {string[]} */ addresses) => {
+      gone = addresses;
+      leaveIfGone();
+      this.dialFresh(MIN_REDIAL_MS);
+    };
     const connection = await dial(this.address, this.#settings, {
       isIdle,
       slowLinks,
       onSocket: (abort) => (attempt.abort = abort),
-      lookup: lastAnswers.lookup(() => this.dialFresh(MIN_REDIAL_MS)),
+      lookup: lastAnswers.lookup(onOutdated),
       onResolved: () => this.#resolved(),
       admit: (found) => this.#admit(found),
     });
+    // Another cluster may be at such an address, and programs that start now would not share its locks.
+    const moved = new Error(`the name no longer leads to ${connection.ip}`);
+    leaveIfGone = () => {
+      if (gone.includes(connection.ip)) connection.end(moved);
+    };
+    leaveIfGone();
+    if (connection.ended) throw moved;
     this.connectMs = runningTime() - began;
     return connection;
   }

@@ -104,7 +104,56 @@ networkTest("a late lookup that has a new address is followed at once", async (n
   disconnect(node);
   const began = performance.now();
   await client.acquire("jobs");
-  assertAbout(performance.now() - began, 1000 + 250); // the lookup, and the next dial's wait for its own
+  assertAbout(performance.now() - began, 1000);
+});
+
+for (const [when, welcomeMs] of [["before", 0], ["after", 2000]]) {
+  networkTest(`an outdated address is left although its welcome comes ${when} the lookup`, async (network) => {
+    const old = serve(network, 0);
+    const client = network.start("n1.test");
+    await sleep(100);
+    network.slowNames = { "n1.test": 1000 };
+    network.names = { "n1.test": NEW };
+    network.servers[NEW] = new Server("n1", "b", "theirs");
+    old.delay("H", welcomeMs, Infinity);
+    disconnect(old);
+    await sleep(10_000);
+    assert.equal(old.links.filter(({ destroyed }) => !destroyed).length, 0);
+    assert.ok(await client.tryAcquire("jobs"));
+  });
+}
+
+networkTest("a connection stays if the late lookup still has its address, or fails", async (network) => {
+  const node = serve(network, 0);
+  network.names = { "n1.test": `${OLD} 10.0.0.8` };
+  network.clients.push(new Client("n1.test", { reconnectMs: 10 }));
+  await sleep(100);
+  network.slowNames = { "n1.test": 1000 };
+  for (const names of [{ "n1.test": `${OLD} ${NEW}` }, {}]) {
+    network.names = names;
+    disconnect(node);
+    node.links.length = 0;
+    await sleep(900); // for the reconnect, but not its lookup
+    const reconnected = node.links.filter(({ destroyed }) => !destroyed);
+    await sleep(10_000);
+    assert.ok(reconnected.length > 0 && reconnected.every(({ destroyed }) => !destroyed));
+  }
+});
+
+networkTest("late lookups that each have another address do not keep closing connections", async (network, t) => {
+  const node = serve(network, 0);
+  network.start("n1.test");
+  await sleep(100);
+  network.slowNames = { "n1.test": 1000 };
+  const lookup = network.lookup.bind(network);
+  const { mock } = t.mock.method(network, "lookup", (host, done) => {
+    const address = `10.0.1.${mock.callCount()}`;
+    network.servers[address] = node;
+    lookup(host, () => done(null, [{ address, family: 4 }]));
+  });
+  disconnect(node);
+  await sleep(30_000);
+  assert.ok(mock.callCount() <= 2, `${mock.callCount()} lookups`);
 });
 
 networkTest("a failed lookup deletes the last answer", async (network) => {

@@ -73,6 +73,7 @@ export class Network {
       const ip = found[0].address;
       if (this.refusing.includes(ip)) return socket.emit("error", new Error("refused"));
       if (!this.servers[ip]) return;
+      socket.remoteAddress = ip;
       socket.node = this.servers[ip];
       socket.node.links.push(socket);
       socket.emit("connect");

@@ -5,6 +5,7 @@ declare module "node:net" {
   export class Socket extends EventEmitter {
     readonly connecting: boolean;
     readonly destroyed: boolean;
+    readonly remoteAddress?: string;
     readonly writableLength: number;
     write(bytes: Uint8Array): boolean;
     destroy(): this;
