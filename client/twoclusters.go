@@ -53,14 +53,28 @@ func (e *twoClustersError) Error() string {
 // another cluster than found.
 func (c *Client) checkOneClusterLocked(found nodeIdentity) error {
 	for _, e := range c.endpoints[:c.numConfigured] {
-		if e.conn != nil && found.isSeparateFrom(e.conn.identity()) {
-			return &twoClustersError{found, e.conn.identity()}
+		known := e.lostNode
+		if e.conn != nil {
+			known = e.conn.identity()
+		}
+		if found.isSeparateFrom(known) {
+			return &twoClustersError{found, known}
 		}
 	}
 	return nil
 }
 
-// leadsElsewhereLocked reports whether e's last attempt found another cluster than one that is still connected.
+// keepClusterLocked makes n, which has ended, count as connected until the next attempt at its address has ended,
+// if the list is refused. A failover can drop all connections to a cluster, and the other one must not take its place.
+func (c *Client) keepClusterLocked(n *conn) {
+	_, wasRefused := errors.AsType[*twoClustersError](n.closeErr)
+	if c.isListRefused.Load() && !wasRefused {
+		n.endpoint.lostNode = n.identity()
+		n.endpoint.dialNow()
+	}
+}
+
+// leadsElsewhereLocked reports whether e's last attempt found another cluster than one that counts as connected.
 func (e *endpoint) leadsElsewhereLocked() bool {
 	refused, ok := errors.AsType[*twoClustersError](e.err)
 	return ok && e.c.checkOneClusterLocked(refused.found) != nil

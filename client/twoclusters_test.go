@@ -97,3 +97,56 @@ func TestOneProcessIsOneCluster(t *testing.T) {
 		h.acquire("jobs")
 	})
 }
+
+// A failover drops every connection if the standbys forward. The first cluster has not stopped for that.
+func TestDroppedConnectionsDoNotLeadToASecondCluster(t *testing.T) {
+	inBubble(t, 2, func(h *harness) {
+		other, addr := h.separate()
+		h.nodes[0].Latency = 200 * time.Millisecond
+		h.net.SetMode(addr, fakeserver.Refusing)
+		h.dial()
+		l := h.acquire("jobs")
+		waiting := h.startAcquire(h.Context(), "jobs")
+		h.net.SetMode(addr, fakeserver.Serving)
+		time.Sleep(5 * time.Second)
+		for range 2 { // the second one has the other cluster dialled just after the drop
+			h.checkTryFails(0, 0)
+			time.Sleep(100 * time.Millisecond)
+		}
+		h.nodes[0].CutAll()
+		time.Sleep(time.Minute)
+		h.release(l)
+		if requests := other.Requests(wire.OpAcquire, wire.OpExtend, wire.OpRelease); len(requests) > 0 {
+			h.Errorf("the other cluster got %v", requests)
+		}
+		h.net.SetMode(addr, fakeserver.Refusing)
+		h.checkErr((<-waiting).err)
+	})
+}
+
+func TestWaiterIsNotRepeatedBesideASecondCluster(t *testing.T) {
+	inBubble(t, 3, func(h *harness) {
+		_, addr := h.separate()
+		h.net.SetMode(addr, fakeserver.Refusing)
+		h.dial()
+		h.acquire("jobs")
+		waiting := h.startAcquire(h.Context(), "jobs", WithWait(time.Minute))
+		h.net.SetMode(addr, fakeserver.Serving)
+		time.Sleep(5 * time.Second)
+		h.crash(0)
+		h.promote(1)
+		time.Sleep(30 * time.Second)
+		if requests := h.nodes[1].Requests(wire.OpAcquire); len(requests) > 0 {
+			h.Errorf("sent %v", requests)
+		}
+		h.checkErr((<-waiting).err, ErrNotAcquired, ErrNoActive, outage.ErrTwoClusters)
+	})
+}
+
+func TestOneNodeThatListsTheOtherMakesOneCluster(t *testing.T) {
+	a := nodeIdentity{addr: "n1:7620", name: "n1", instance: "a", cluster: "ours", peers: []string{"n2#b"}}
+	b := nodeIdentity{addr: "n2:7620", name: "n2", instance: "b", cluster: "theirs"}
+	if a.isSeparateFrom(b) || b.isSeparateFrom(a) {
+		t.Error("the nodes count as two clusters")
+	}
+}
