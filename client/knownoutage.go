@@ -32,7 +32,7 @@ func (c *Client) searchEndLocked(t *retry) instant {
 	}
 	end = max(end, t.searchingSince.add(freshAttemptTime+c.connectTime))
 	began := max(min(c.outageBeganAt, t.searchingSince), t.restartedAt) // a node may be found and lost again and again
-	if c.activeConfirmed.Load() { // it responds, but cannot serve now
+	if c.activeConfirmed.Load() {                                       // it responds, but cannot serve now
 		began = t.searchingSince
 	}
 	if began == 0 {

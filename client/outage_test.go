@@ -111,24 +111,26 @@ func TestUnlimitedWaitOutlastsAnOutage(t *testing.T) {
 
 // The outage begins after the wait for the first key, while the second is being tried.
 func TestAcquireAllOutlastsAnOutageBetweenItsWaits(t *testing.T) {
-	inBubble(t, 1, func(h *harness) {
-		h.dial()
-		first := h.acquire("a", WithLease(time.Hour))
-		done := make(chan error, 1)
-		go func() {
-			_, err := h.client.AcquireAll(h.Context(), []string{"a", "b"}, WithLease(time.Hour))
-			done <- err
-		}()
-		synctest.Wait()
-		h.ignoreRequests(wire.OpAcquire)
-		h.release(first)
-		synctest.Wait()
-		end := outages["down"](h)
-		h.nodes[0].SetHook(nil)
-		time.Sleep(time.Minute)
-		end()
-		h.checkErr(<-done)
-	})
+	for _, opts := range [][]AcquireOption{{WithLease(time.Hour)}, {WithLease(time.Hour), WithWait(time.Hour)}} {
+		inBubble(t, 1, func(h *harness) {
+			h.dial()
+			first := h.acquire("a", WithLease(time.Hour))
+			done := make(chan error, 1)
+			go func() {
+				_, err := h.client.AcquireAll(h.Context(), []string{"a", "b"}, opts...)
+				done <- err
+			}()
+			synctest.Wait()
+			h.ignoreRequests(wire.OpAcquire)
+			h.release(first)
+			synctest.Wait()
+			end := outages["down"](h)
+			h.nodes[0].SetHook(nil)
+			time.Sleep(time.Minute)
+			end()
+			h.checkErr(<-done)
+		})
+	}
 }
 
 func TestWhatEndsAWaitInAnOutage(t *testing.T) {
