@@ -16,7 +16,7 @@ var twoClusterRules = []scenario{
 		n[1].delayWelcomes(50 * time.Millisecond)
 		b.expectListRefused(n)
 	}},
-	{21, "a second listed cluster stops acquires until it is gone, and held locks are kept", "", func(b *testbed) {
+	{21, "a second listed cluster stops acquires until it is gone, and held locks are kept", "also if the connection to the first drops, and the second responds sooner", func(b *testbed) {
 		n := b.startTwoClusters()
 		n[1].crash()
 		b.startClient(lines.Options{ReconnectMS: 300}, n...)
@@ -26,6 +26,11 @@ var twoClusterRules = []scenario{
 		b.sleep(timingSlack)
 		b.expectTryRefused()
 
+		n[0].delayWelcomes(time.Second)
+		for _, c := range n[0].openConns() {
+			c.reset()
+		}
+		b.sleep(2 * time.Second)
 		extend := b.startExtend(lock, longLease)
 		r := b.expectRequest("an extension", promptTimeout, matchOpKey(wire.OpExtend, "held"))
 		b.check(r.conn.node == n[0], "the extension goes to n1", "%v", r)
