@@ -66,7 +66,7 @@ export class ClusterCheck {
   }
 
   /**
-   * The error for a node at `member` that is separate from an open connection at another listed address.
+   * The error for a node at `member` that is separate from the one at another listed address.
    *
    * @param {Member} member
    * @param {Identity} identity
@@ -74,13 +74,25 @@ export class ClusterCheck {
    */
   compare({ address, followed }, identity) {
     if (followed) return null;
-    for (const { address: other, connection } of this.#roster.listedMembers) {
-      if (!connection || other.name === address.name || !areSeparate(identity, connection.identity)) continue;
-      const { node, cluster } = connection.identity;
+    for (const { address: other, connection, lost } of this.#roster.listedMembers) {
+      const known = connection?.identity ?? lost;
+      if (!known || other.name === address.name || !areSeparate(identity, known)) continue;
+      const { node, cluster } = known;
       return new TwoClustersError(`node "${identity.node}" there and node "${node}" at ${other.name} belong to two clusters ` +
         `(IDs "${identity.cluster}" and "${cluster}"): list the addresses of one cluster only`, identity);
     }
     return null;
+  }
+
+  /**
+   * The identity of a connection that ends, if it has to count until the next attempt at its address has ended. A failover can
+   * end all connections to a cluster, and a refused one must not take its place.
+   *
+   * @param {Member} member
+   * @param {Identity} identity
+   */
+  identityToKeep(member, identity) {
+    return this.conflict && !this.compare(member, identity) ? identity : null;
   }
 
   /**

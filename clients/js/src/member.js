@@ -40,6 +40,12 @@ export class Member {
    * @type {import("./identity.js").Identity | null}
    */
   redirector = null;
+  /**
+   * Of the connection that ended while the list was refused, until the next attempt has ended.
+   *
+   * @type {import("./identity.js").Identity | null}
+   */
+  lost = null;
 
   #roster;
   #settings;

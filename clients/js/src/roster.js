@@ -277,6 +277,7 @@ export class Roster {
     member.connection = connection;
     member.node = welcome.node ?? "";
     member.error = null;
+    member.lost = null;
     connection.standby = welcome.role !== "A";
     this.failover.welcomed(member.connectMs);
     this.clusters.welcomed(member.connectMs);
@@ -312,8 +313,10 @@ export class Roster {
    */
   left(member, reason) {
     const connection = /** @type {Connection} */ (member.connection);
+    member.lost = this.clusters.identityToKeep(member, connection.identity);
     member.connection = null;
     member.error = reason;
+    if (member.lost) member.want();
     if (connection.name === this.active && !this.connections().some(({ name }) => name === this.active)) {
       this.#forgetActive();
       this.search.forget();
@@ -345,6 +348,7 @@ export class Roster {
   attemptFailed(member, error) {
     if (!member.scout && !isExcused(member, error)) this.failures++;
     member.error = error;
+    member.lost = null;
     if (isNewInstance(error)) this.redial(MIN_REDIAL_MS);
     if (member.redirector) this.#redirectFailed(member.address.name, messageOf(error));
     this.#relist();
