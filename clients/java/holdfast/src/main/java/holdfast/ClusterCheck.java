@@ -4,7 +4,9 @@ import static holdfast.Time.FOREVER;
 import static holdfast.Time.MILLI;
 
 import java.net.ProtocolException;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -53,7 +55,15 @@ final class ClusterCheck {
     /** Returns why the connection, which has its welcome, must be closed, or null. */
     @Nullable String findConflict(Connection connection) {
         boolean listed = endpoints.stream().anyMatch(endpoint -> endpoint.owns(connection));
-        return listed ? findConflict(connection.address, connection.welcome, connection.cluster) : null;
+        if (!listed) {
+            return null;
+        }
+        List<Connection> others = openConnections();
+        if (!connection.isOpen() && endpoints.stream().anyMatch(endpoint -> endpoint.refused != null)) {
+            // A failover can end all connections to the first cluster. Only a failed dial shows that it is gone.
+            endpoints.stream().map(endpoint -> endpoint.lost).filter(Objects::nonNull).forEach(others::add);
+        }
+        return findConflict(connection.address, connection.welcome, connection.cluster, others);
     }
 
     /** The client's first connection is open. {@code onTime} runs when the wait for the other addresses is over. */
@@ -93,7 +103,7 @@ final class ClusterCheck {
     private String describeConflict() {
         for (Endpoint endpoint : endpoints) {
             Welcome refused = endpoint.refused;
-            String reason = refused == null ? null : findConflict(endpoint.address, refused, refused.cluster());
+            String reason = refused == null ? null : findConflict(endpoint.address, refused, refused.cluster(), openConnections());
             if (reason != null) {
                 return endpoint.address + ": " + reason;
             }
@@ -101,11 +111,20 @@ final class ClusterCheck {
         return "";
     }
 
-    /** Compares the node at {@code address} with those that are connected at the other listed addresses. */
-    private @Nullable String findConflict(Address address, Welcome welcome, String cluster) {
+    private List<Connection> openConnections() {
+        List<Connection> open = new ArrayList<>();
         for (Endpoint endpoint : endpoints) {
-            Connection other = endpoint.connection;
-            if (other != null && other.isOpen() && !other.address.equals(address) && isSeparate(welcome, cluster, other)) {
+            if (endpoint.connection != null && endpoint.connection.isOpen()) {
+                open.add(endpoint.connection);
+            }
+        }
+        return open;
+    }
+
+    /** Compares the node at {@code address} with those of {@code others} that have another address. */
+    private static @Nullable String findConflict(Address address, Welcome welcome, String cluster, List<Connection> others) {
+        for (Connection other : others) {
+            if (!other.address.equals(address) && isSeparate(welcome, cluster, other)) {
                 return "node \"" + welcome.node() + "\" there and node \"" + other.welcome.node() + "\" at " + other.address
                         + " belong to two clusters (IDs \"" + cluster + "\" and \"" + other.cluster
                         + "\"): list the addresses of one cluster only";

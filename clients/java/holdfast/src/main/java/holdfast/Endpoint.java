@@ -20,6 +20,7 @@ final class Endpoint {
     long failedAt = -FOREVER; // when the last dial that failed began
     String node = ""; // the node to which it last led
     @Nullable Welcome refused; // of a second cluster's node, if the last dial that has ended led to one
+    @Nullable Connection lost; // the connection that was open, until the next dial has ended
 
     private final Core core;
     private final List<Connection> overlapping = new ArrayList<>(); // the later dials, oldest first
@@ -151,6 +152,7 @@ final class Endpoint {
         checking = false;
         failure = null;
         refused = null;
+        lost = null;
         endFirstDial();
         node = winner.welcome.node();
         losers.forEach(loser -> loser.close(null));
@@ -159,6 +161,7 @@ final class Endpoint {
     void onClose(Connection closed, boolean wasOpen, Exception cause) {
         boolean foundSecondCluster = refused == null && cause instanceof ClusterCheck.Refusal;
         refused = cause instanceof ClusterCheck.Refusal ? closed.welcome : null;
+        lost = wasOpen ? closed : null;
         if (overlapping.remove(closed)) { // calls give up after a failure, and an older dial may still succeed
             return;
         }

@@ -87,6 +87,34 @@ class ListTest extends ServerTestBase {
         }
     }
 
+    /** A failover ends all connections that standbys forward. */
+    @Test
+    void secondClusterStaysRefusedUntilADialOfTheFirstHasFailed() throws Exception {
+        try (Logs _ = new Logs(); ScriptedNode n1 = node("n1", "x"); ScriptedNode n2 = node("n2", "y")) {
+            n2.token = n1.token + 1;
+            n2.withholdsWelcomes = true;
+            try (Holdfast listed = builderOf(n1, n2).reconnect(Duration.ofMillis(100)).build()) {
+                listed.acquire("first");
+                n2.withholdsWelcomes = false;
+                n2.cut();
+                await("the refusal", () -> listed.status().active().isEmpty());
+                Future<Long> waiter = inThread(() -> {
+                    FencedLock lock = listed.lock(key);
+                    lock.lock();
+                    return lock.token();
+                });
+                n1.withholdsWelcomes = true;
+                n1.cut();
+                n1.withheld.take();
+                int ended = n2.ended.get();
+                await("further refusals", () -> waiter.isDone() || n2.ended.get() >= ended + 2);
+                assertFalse(waiter.isDone());
+                n1.cut();
+                assertEquals(n2.token, waiter.get());
+            }
+        }
+    }
+
     /** Scripted nodes of one name have one instance ID. */
     @Test
     void addressesOfOneNodeNeitherFailNorLogWhileOneIsSlow() throws Exception {
