@@ -48,7 +48,11 @@ public final class Grants implements AutoCloseable, Iterable<Grant> {
                     return grants;
                 }
             } catch (HoldfastException e) {
-                releaseAll(grants.inOrder);
+                if (core.pool.status.hasActiveNode()) {
+                    releaseAll(grants.inOrder);
+                } else {
+                    startReleases(grants.inOrder); // waiting for them would exceed the call's limit
+                }
                 throw e;
             } catch (InterruptedException | RuntimeException | Error e) {
                 for (int i = 0; i < grants.inOrder.size(); i++) {

@@ -16,6 +16,11 @@ final class StatusSnapshot {
         return new ClientStatus(status.active(), held, status.connections());
     }
 
+    /** For any thread. Unlike {@link #read}, it starts no search. */
+    boolean hasActiveNode() {
+        return !latest.active().isEmpty();
+    }
+
     /** Whether the program reads it. An idle client must then look for the active node, or it would report an outage that is over. */
     boolean isWatched() {
         return watched;

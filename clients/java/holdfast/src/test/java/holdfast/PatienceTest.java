@@ -10,6 +10,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import holdfast.testing.Relay;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.concurrent.Semaphore;
@@ -71,6 +72,37 @@ class PatienceTest extends ServerTestBase {
             TryTestBase.assertOutcome("unavailable", NotAcquiredException.class, tried.get());
             assertFails(NoActiveException.class, optional);
             assertFails(NoActiveException.class, lock);
+        }
+    }
+
+    @Test
+    void groupThatEndsInAnOutageReleasesItsKeysInTheBackground() throws Exception {
+        try (Logs _ = new Logs(); Relay relay = new Relay(server);
+                Holdfast relayed = server.builder().addresses(relay.address()).releaseRetry(Duration.ofHours(1)).build()) {
+            relayed.awaitReady(Duration.ofMinutes(1));
+            other.acquire(key + "/b");
+            LockOptions options = DEFAULTS.lease(Duration.ofMinutes(5)).maxWait(Duration.ofSeconds(3));
+            Future<Grants> group = inThread(() -> relayed.acquireAll(List.of(key, key + "/b"), options));
+            await("the waiter", () -> count(server, key + "/b", "waiters_total") == 1);
+            relay.down();
+            await("the limit", group::isDone);
+            assertInstanceOf(NoActiveException.class, assertFails(NotAcquiredException.class, group).getCause());
+            relay.up();
+            await("the release", () -> other.holders(key).total() == 0);
+        }
+    }
+
+    @Test
+    void limitThatPassesAfterAnOutageIsReportedAsBusy() throws Exception {
+        try (Logs _ = new Logs(); Relay relay = new Relay(server); Holdfast relayed = server.builder().addresses(relay.address()).build()) {
+            relayed.awaitReady(Duration.ofMinutes(1));
+            other.acquire(key);
+            Future<Optional<Grant>> waiter = inThread(() -> relayed.tryAcquire(key, DEFAULTS.maxWait(Duration.ofSeconds(5))));
+            awaitWaiters(1);
+            relay.down();
+            await("the outage", () -> relayed.status().active().isEmpty());
+            relay.up();
+            assertTrue(waiter.get().isEmpty());
         }
     }
 
