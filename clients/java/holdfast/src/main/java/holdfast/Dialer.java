@@ -40,7 +40,7 @@ final class Dialer {
             lastAnswers.onResolved(host, ips);
             dialAnswer(connection, ips, turn, read);
         }, error -> {
-            InetAddress[] last = error instanceof UnknownHostException ? lastAnswers.onUnknown(host, core.loop.running()) : null;
+            InetAddress[] last = error instanceof UnknownHostException ? lastAnswers.onUnknown(connection, core.loop.running()) : null;
             if (last == null) {
                 connection.close(error);
             } else {

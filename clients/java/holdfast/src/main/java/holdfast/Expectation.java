@@ -10,6 +10,14 @@ interface Expectation {
     /** Returns why the node must not be used, or null. */
     @Nullable String check(Welcome welcome);
 
+    /** Also requires the cluster of {@code earlier}, or its node if that has no cluster ID now. */
+    default Expectation andRestartOf(Welcome earlier) {
+        return welcome -> {
+            boolean fits = welcome.cluster().isEmpty() ? welcome.node().equals(earlier.node()) : welcome.cluster().equals(earlier.cluster());
+            return fits ? check(welcome) : "unknown host, and another node is at its last IP address";
+        };
+    }
+
     /** For the target of a redirect by a node with that cluster ID. */
     static Expectation redirectedFrom(String cluster) {
         return welcome -> {

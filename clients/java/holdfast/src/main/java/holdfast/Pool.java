@@ -195,7 +195,7 @@ final class Pool {
 
     void onOpen(Connection connection, Request hello) {
         slowLinks.remove(connection.address);
-        dialer.lastAnswers.onConnected(connection.address.host());
+        dialer.lastAnswers.onConnected(connection.address.host(), connection.welcome);
         recordConnectTime(loop.running() - connection.dialled);
         Endpoint endpoint = endpointOf(connection);
         boolean active = connection.welcome.active();

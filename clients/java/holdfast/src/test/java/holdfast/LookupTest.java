@@ -3,8 +3,6 @@ package holdfast;
 import static holdfast.ServerTestBase.skipTime;
 import static holdfast.testing.Cluster.await;
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertThrows;
-import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.testing.Cluster;
 import java.io.IOException;
@@ -83,22 +81,24 @@ class LookupTest {
         await("new connections after the next outage", () -> n1.hellos.get() >= 6);
     }
 
-    @Test
-    void failedLookupDoesNotLeadToTheLastAddressOnceTheJvmHasAskedAgain() throws Exception {
+    @ParameterizedTest
+    @CsvSource({"ours, n3, ours, true", "ours, n1, theirs, false", "'', n1, '', true", "'', n3, '', false"})
+    void longOutageEndsOnlyAtTheSameNodeOrCluster(String firstCluster, String node, String cluster, boolean accepted) throws Exception {
+        n1.cluster = firstCluster;
         client = builder.build();
         Core core = client.acquire("first").hold.core;
-        await("the connections", () -> n1.hellos.get() == 2);
+        await("the connections", this::isConnected);
         core.pool.dialer.resolver = UNKNOWN;
         n1.withholdsWelcomes = true;
         n1.cut();
         await("dials of the last address", () -> n1.withheld.size() == 2);
         skipTime(core, FAILURE_CACHE);
+        n1.name = node;
+        n1.cluster = cluster;
         n1.withholdsWelcomes = false;
         n1.cut();
-        await("the error", () -> client.status().connections().stream().allMatch(each -> each.error().equals("unknown host")));
-        String message = assertThrows(NoActiveException.class, () -> client.awaitReady(Duration.ofMillis(100))).getMessage();
-        assertTrue(message.contains("unknown host"), message);
-        assertEquals(2, n1.hellos.get());
+        await("an outcome", () -> isConnected() || hasError("unknown host"));
+        assertEquals(accepted, isConnected());
     }
 
     @Test
@@ -150,6 +150,10 @@ class LookupTest {
         core.pool.dialer.resolver = resolver;
         n1.cut();
         return core;
+    }
+
+    private boolean hasError(String text) {
+        return client.status().connections().stream().allMatch(each -> each.error().contains(text));
     }
 
     private boolean isConnected() {

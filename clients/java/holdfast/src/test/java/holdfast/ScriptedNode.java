@@ -21,7 +21,7 @@ import javax.net.ssl.SSLContext;
 
 /** A node without a lock table. It grants every acquire with {@link #token}, unless it is a standby. */
 final class ScriptedNode implements AutoCloseable {
-    final String name;
+    volatile String name;
     final Set<Socket> sockets = ConcurrentHashMap.newKeySet();
     final AtomicInteger accepted = new AtomicInteger();
     final AtomicInteger ended = new AtomicInteger();
