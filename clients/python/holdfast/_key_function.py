@@ -71,6 +71,7 @@ def guard_positions[T](key: KeyFunction, function: Callable[..., T]) -> Callable
         return function
     takes_keywords = any(each.kind is Parameter.VAR_KEYWORD for each in own.parameters.values())
     positional_only = sum(not takes_keywords or signature.parameters[name].kind is Parameter.POSITIONAL_ONLY for name in names)
+    takes_other_arguments = any(at >= len(receiver) and positions.get(name) != at for name, at in _positions(own).items())
 
     def fits_exactly(count: int, kwargs: Mapping[str, object]) -> bool:
         """Whether the function would refuse both one more positional argument and one fewer."""
@@ -84,7 +85,7 @@ def guard_positions[T](key: KeyFunction, function: Callable[..., T]) -> Callable
         # A default is certain only if the last argument has not moved to its parameter.
         first = max(min(*uncertain, len(args) - 1), positional_only)
         is_sole = len(args) == len(receiver) + 1
-        if (is_sole or first >= len(args)) and fits_exactly(len(args), kwargs):
+        if (is_sole or first >= len(args)) and not takes_other_arguments and fits_exactly(len(args), kwargs):
             return function(*args, **kwargs)
         if first < len(args) <= len(names):
             return function(*args[:first], **dict(zip(names[first:], args[first:])), **kwargs)
@@ -102,7 +103,7 @@ def _own_signature(function: Any) -> inspect.Signature:
     if _is_proxy(function):
         return unknown
     if inspect.isfunction(function) and function.__code__ is _CONTEXT_WRAPPER_CODE:
-        return _own_signature(vars(function)["__wrapped__"])
+        return _own_signature(inspect.getclosurevars(function).nonlocals["func"])  # a further `wraps` replaces __wrapped__
     declared = getattr(function, "__signature__", None)
     if declared is not None and declared is getattr(getattr(function, "__wrapped__", None), "__signature__", None):
         return unknown  # merely copied

@@ -122,3 +122,24 @@ class ShiftedArguments(NodeTest, unittest.IsolatedAsyncioTestCase):
 
     def test_a_cache_below_the_lock(self) -> None:
         self.assertEqual(self.lock(functools.cache(lambda order_id: self.lock.key))(42), "orders/42")
+
+    def test_a_context_manager_inside_a_decorator(self) -> None:
+        def ship(session: str, order_id: int, quantity: int = 1) -> str:
+            return self.lock.key
+
+        atomic = contextlib.contextmanager(lambda: (yield))()
+        in_session = self.lock(functools.wraps(ship)(atomic(passing(ship, "session"))))
+        self.assertRaises(TypeError, in_session, 42, 1)
+        self.assertEqual(in_session(order_id=42), "orders/42")
+
+    def test_a_wrapper_that_takes_another_argument(self) -> None:
+        def cancel(order_id: int) -> None:
+            pass
+
+        def ship(order_id: int, user: str) -> None:
+            pass
+
+        from_request = functools.wraps(cancel)(lambda request, *args, **kwargs: cancel(request["order"], *args, **kwargs))
+        self.assertRaises(TypeError, self.lock(from_request), {"order": 42})
+        with_user = functools.wraps(ship)(lambda token, *args: ship(*args, "user"))
+        self.assertRaises(TypeError, self.lock(with_user), "token", 42)
