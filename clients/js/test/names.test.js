@@ -123,6 +123,20 @@ for (const [when, welcomeMs] of [["before", 0], ["after", 2000]]) {
   });
 }
 
+networkTest("an outdated address is not used while the new one is slower", async (network) => {
+  const old = serve(network, 0);
+  network.clients.push(new Client("n1.test", { reconnectMs: 10 }));
+  await sleep(100);
+  network.slowNames = { "n1.test": 1000 };
+  network.names = { "n1.test": NEW };
+  network.servers[NEW] = new Server("n1", "b", "theirs");
+  network.servers[NEW].delay("H", 4000, Infinity);
+  old.delay("H", 2000, Infinity);
+  disconnect(old);
+  await sleep(3000);
+  assert.equal(old.links.filter(({ destroyed }) => !destroyed).length, 0);
+});
+
 networkTest("a connection stays if the late lookup still has its address, or fails", async (network) => {
   const node = serve(network, 0);
   network.names = { "n1.test": `${OLD} 10.0.0.8` };
