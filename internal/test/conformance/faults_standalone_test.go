@@ -15,7 +15,7 @@ const unreachableAddr = "unreachable.invalid:7620"
 // standaloneFaults are client faults in telling a cluster from separate nodes.
 var standaloneFaults = map[string]fault{
 	"takes any list for a cluster": {
-		mustFail: []string{"21 two listed nodes", "21 a node without peers is not used", "21 two listed clusters", "21 a second listed cluster stops", "21 a second listed cluster that"},
+		mustFail: []string{"21 two listed nodes", "21 a node without peers is not used", "21 two listed clusters", "21 a second listed cluster stops", "21 a second listed cluster is used", "21 a second listed cluster that"},
 		onReply:  alterWelcome(func(welcome *wire.Reply) { welcome.Cluster = []byte(listedCluster) }),
 	},
 	"compares only the cluster IDs": {

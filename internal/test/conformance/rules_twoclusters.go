@@ -46,6 +46,20 @@ var twoClusterRules = []scenario{
 		b.sleep(time.Second)
 		b.acquireAndGrant("jobs", longLease, withWait(0))
 	}},
+	{21, "a second listed cluster is used once the first is gone", "", func(b *testbed) {
+		n := b.startTwoClusters()
+		n[1].crash()
+		b.startClient(lines.Options{ReconnectMS: 300}, n...)
+		b.acquireAndGrant("held", longLease)
+		b.mustSucceed(n[1].restart())
+		b.waitUntil("a connection to n2", promptTimeout, func() bool { return len(n[1].acceptTimes()) > 0 })
+		b.sleep(timingSlack)
+		b.expectTryRefused()
+
+		n[0].crash()
+		b.sleep(time.Second)
+		b.acquireAndGrant("jobs", longLease, withWait(0))
+	}},
 	{21, "a second listed cluster that was still starting is noticed", "its ID comes in the push N", func(b *testbed) {
 		n := b.startTwoClusters()
 		n[1].setIDs(otherInstance, "")
