@@ -69,8 +69,8 @@ var dropFaults = map[string]fault{
 	"never gives up": {
 		mustFail: []string{"5 connections that drop at each try", "5 no node can be reached", "22 an unlimited wait that has never"},
 		options:  []client.Option{client.WithPatience()},
-		onCommand: func(_ *faultInjector, c *lines.Command) bool {
-			if c.Key == "jobs" && c.WaitMS != nil && *c.WaitMS == 0 {
+		onCommand: func(s *faultInjector, c *lines.Command) bool {
+			if c.Key == "jobs" && len(s.addrs) > 1 {
 				c.WaitMS = nil
 			}
 			return true
