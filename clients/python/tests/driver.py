@@ -168,6 +168,10 @@ class Driver:
                 await self.enter(id, lock)
             elif not await self.call(lock.acquire):
                 raise holdfast.NotAcquiredError("not granted within the wait")
+        except holdfast.NoActiveError as error:
+            if isinstance(error.__context__, holdfast.NotAcquiredError):  # `acquire` raises the cause of a wait's end
+                raise error.__context__ from None
+            raise
         except holdfast.NotAcquiredError:
             if id in self.cancelled:
                 raise asyncio.CancelledError from None

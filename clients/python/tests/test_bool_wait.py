@@ -33,7 +33,9 @@ class Tasks(SimulatedTest):
     async def test_one_is_a_second(self) -> None:
         client, node = await self.connect()
         node.delay("A", 100)
-        self.assertFalse(await client.lock("jobs").acquire(1))
+        with self.assertRaises(holdfast.NoActiveError):
+            await client.lock("jobs").acquire(1)
+        self.assertEqual(int.from_bytes(node.requests("A")[0].fields[4:8]), 1000)
 
     async def test_ready(self) -> None:
         with mock.patch("holdfast._member.Member._connect", side_effect=ConnectionRefusedError), self.assertLogs("holdfast"):

@@ -74,7 +74,7 @@ class Rollback(SimulatedTest):
             began = self.now
             await asyncio.wait([task])
         self.assert_about(self.now - began, 60)  # the wait, and no time for the releases
-        self.assertFalse(task.result())
+        self.assertRaises(holdfast.NoActiveError, task.result)
 
     async def test_the_next_acquire_releases_what_is_left_after_a_loss(self) -> None:
         client, node = await self.connect()
@@ -182,7 +182,8 @@ class Together(SimulatedTest):
         table = Table(node)
         table.scripted[KEYS[3]] = lambda request: asyncio.get_running_loop().call_later(1.5, request.reply, "T")
         began = self.now
-        self.assertFalse(await client.lock_all(KEYS[:8]).acquire(wait=0.5))
+        with self.assertRaises(holdfast.NoActiveError):
+            await client.lock_all(KEYS[:8]).acquire(wait=0.5)
         self.assert_about(self.now - began, 1.7)  # when the last try has its response
         self.assertEqual(table.held, set())
 

@@ -141,7 +141,8 @@ class Cancel(WatchedTest):
         client, node = await self.connect()  # with the usual ping timeout, which ends the silent connection
         node.intercept("A", lambda request: setattr(request.link, "muted", True))
         began = self.now
-        self.assertFalse(await client.lock("jobs").acquire(wait=0.5))
+        with self.assertRaises(holdfast.NoActiveError):
+            await client.lock("jobs").acquire(wait=0.5)
         self.assert_about(self.now - began, 1.5)
         await asyncio.sleep(5)
         silent = node.requests("A")[0].link

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"slices"
 	"sync"
 	"testing"
 
@@ -19,38 +20,38 @@ func TestOtherLanguages(t *testing.T) {
 		javaTests  = "../../../clients/java/holdfast/src/test/java/holdfast/"
 	)
 	for _, r := range harness.Runtimes(t, "python") { // -S skips site imports, for a faster start
-		t.Run(r.Name+"-asyncio", func(t *testing.T) { checkDriver(t, nil, r.Program(t, "python3"), "-S", python) })
+		t.Run(r.Name+"-asyncio", func(t *testing.T) { checkDriver(t, Rules(), r.Program(t, "python3"), "-S", python) })
 		t.Run(r.Name+"-threads", func(t *testing.T) {
-			checkDriver(t, []string{"6", "11", "16", "17", "18", "23"}, r.Program(t, "python3"), "-S", python, "--sync")
+			rules, err := Select(Rules(), []string{"6", "11", "16", "17", "18", "23", "by fencing token"})
+			if err != nil {
+				t.Fatal(err)
+			}
+			checkDriver(t, rules, r.Program(t, "python3"), "-S", python, "--sync")
 		})
 	}
 	for _, r := range harness.Runtimes(t, "node") {
-		t.Run(r.Name, func(t *testing.T) { checkDriver(t, nil, r.Program(t, "node"), javascript) })
+		t.Run(r.Name, func(t *testing.T) { checkDriver(t, Rules(), r.Program(t, "node"), javascript) })
 	}
 	t.Run("bun", func(t *testing.T) {
 		harness.FullTier(t)
-		checkDriver(t, nil, harness.PinnedRuntime(t, "bun").Program(t, "bun"), javascript)
+		checkDriver(t, Rules(), harness.PinnedRuntime(t, "bun").Program(t, "bun"), javascript)
 	})
 	t.Run("deno", func(t *testing.T) {
 		harness.FullTier(t)
-		checkDriver(t, nil, harness.PinnedRuntime(t, "deno").Program(t, "deno"), "run", "--allow-all", "--no-lock", javascript)
+		checkDriver(t, Rules(), harness.PinnedRuntime(t, "deno").Program(t, "deno"), "run", "--allow-all", "--no-lock", javascript)
 	})
 	t.Run("java", func(t *testing.T) {
-		checkDriver(t, nil, harness.JavaCommand(t, "holdfast.Driver", javaTests+"Driver.java", javaTests+"Json.java")...)
+		rules := slices.DeleteFunc(Rules(), func(r Rule) bool { return r.Name == byTokenRules[0].name }) // Java has no such call
+		checkDriver(t, rules, harness.JavaCommand(t, "holdfast.Driver", javaTests+"Driver.java", javaTests+"Json.java")...)
 	})
 }
 
 // machine is shared by the drivers that are tested side by side, except while one is retested.
 var machine sync.RWMutex
 
-// checkDriver tests the rules that only selects, or all of them if it is empty.
-func checkDriver(t *testing.T, only []string, driver ...string) {
+func checkDriver(t *testing.T, rules []Rule, driver ...string) {
 	t.Helper()
 	t.Parallel()
-	rules, err := Select(Rules(), only)
-	if err != nil {
-		t.Fatal(err)
-	}
 	machine.RLock()
 	results := Run(t.Context(), Config{Driver: driver, Parallel: 8}, rules, nil)
 	machine.RUnlock()
