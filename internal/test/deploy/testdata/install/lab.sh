@@ -23,6 +23,8 @@ prepare_machine() {
 start_sshd() {
     echo 'deploy ALL=(root) NOPASSWD: ALL' >/etc/sudoers.d/deploy
     usermod --password '*' root
+    mkdir /run/root # a home without this machine's startup files, which can be slow and share locks
+    sed -i '/^root:/s,:/root:,:/run/root:,' /etc/passwd
     # This machine's programs do not come from RPM packages.
     mkdir -p /etc/rpm /run/sshd
     echo '%_dbpath /var/lib/rpm' >/etc/rpm/macros
