@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 	if tracksByPolling {
 		holdfast.Tags = "maclogic"
 	}
-	goleak.VerifyTestMain(harness.WithPrograms(m, holdfast, holdfastd, harness.Holdfast))
+	goleak.VerifyTestMain(harness.WithPrograms(m, holdfast, holdfastd, harness.Holdfast, harness.Holdfastd))
 }
 
 // testServer is a holdfastd process started by a test.
